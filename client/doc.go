@@ -1,4 +1,5 @@
-// Package client asks Sluice, a distributed rate limiter, whether a request may pass. Ask before any work starts:
+// Package client is the Go client library: it calls Sluice, a distributed rate limiter, to check
+// whether a request may pass. Call it before any work starts:
 //
 //	limiter, err := client.New("127.0.0.1:7070") // once for each process
 //	...

@@ -1,5 +1,7 @@
-// Package cluster makes one rate limiter of many nodes. Each partition of the keys has one node that decides for it, its holder. A Node
-// decides a call by its own table if it holds the key's partition, and otherwise forwards the call to the holder.
+// Package cluster joins many nodes into one rate limiter, and routes each call to the node that
+// counts its key. Each partition of the keys has one node that decides for it, its holder (leader).
+// A Node decides a call by its own table if it holds the key's partition, and otherwise forwards
+// the call to the holder.
 //
 //	gateways                            other nodes
 //	    |                                    |

@@ -1,4 +1,5 @@
-// Package deploy_test holds what is deployed beside the nodes to what nodes do.
+// Package deploy_test checks the alerts and the dashboard against the metrics and intervals of real
+// nodes.
 package deploy_test
 
 import (

@@ -1,6 +1,7 @@
-// Package limiter is the engine: it decides whether requests and runs may pass, and counts those that do. It has no
-// network, clock, goroutine or log. Every method takes the instant at which it decides, so the same calls always get the
-// same answers.
+// Package limiter is the rate limiting engine: it counts the requests and runs of each key in
+// memory, and decides whether the next one may pass. It has no network, clock, goroutine or log.
+// Every method takes the instant at which it decides, so the same calls always get the same
+// answers.
 //
 // To ask a Sluice node, import package client. This package is what a node is built on. Other programs may use it too:
 // they need a [Hasher], a [Tier] and a [Table]. What only nodes need says so.
@@ -95,6 +96,25 @@
 // Instants differ from node to node. Whoever reads a snapshot or changes says what to add to them. That is rounded up to a
 // millisecond, so units may leave a window so much later after a move, never earlier. Nodes start their clocks far above the
 // longest period, so that whatever a node may send has an instant on every other.
+//
+// # Code tour
+//
+// The sliding window decides whether a request fits into a key's limit:
+//
+//  1. example_test.go runs the timeline above.
+//  2. [Table.Check] in table.go locks the key's partition. decision.go then asks each window
+//     whether it has room. fast.go is a shortcut for the most common requests, which you can skip
+//     at first.
+//  3. history.go stores when a key's requests were allowed, and search.go finds the start of a
+//     window in that history. record.go, entry.go and chunk.go have the layout in memory.
+//
+// A lease holds one slot of a concurrency limit until it is released or expires:
+//
+//  1. lease.go defines a lease, and leaseset.go holds the leases of one key.
+//  2. run.go acquires and renews leases.
+//  3. settle.go releases a lease, and replaces a reservation's estimate with the real cost.
+//
+// The tour in cluster/internal/ring/doc.go continues with the node that counts a key.
 //
 // # Where things are
 //

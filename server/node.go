@@ -1,5 +1,3 @@
-// Package server runs a node: the rate limiting engine, its policy, its part in the cluster, and the servers for
-// gateways and operators. Each server is a package below this one.
 package server
 
 import (

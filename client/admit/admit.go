@@ -1,6 +1,7 @@
-// Package admit is the limiting step that package httplimit and the gateway share. [Admit] asks the
-// limiter about a request, and returns a [Verdict] for the response and a [Ticket] for what the
-// request holds. The caller serves or rejects the request, and then calls [Ticket.Settle].
+// Package admit checks one HTTP request against its limits, for both the Go middleware (package
+// httplimit) and the gateway. [Admit] asks the limiter about a request, and returns a [Verdict] for
+// the response and a [Ticket] for what the request holds. The caller serves or rejects the request,
+// and then calls [Ticket.Settle].
 package admit
 
 import (

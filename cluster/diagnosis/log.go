@@ -1,5 +1,6 @@
-// Package diagnosis says what a node tells its operators about its cluster, and how often. Without it they would read "connection
-// refused" many times a second, and no remedy.
+// Package diagnosis has the messages about a cluster that appear in the log and in `sluice status`,
+// and limits how often they are logged. Without it, operators would read "connection refused" many
+// times a second, and no fix.
 //
 // incidents.go has all that is worth a line, with its words. Packages cluster, gossip and peer only report what they see. There is
 // one rule: an incident with the same subject has one line a minute.

@@ -1,4 +1,5 @@
-// Package journal keeps the counts and leases of a node on its disk, so that they outlive a stop of all nodes.
+// Package journal stores a node's counts and leases on disk, so that they survive a restart of all
+// nodes.
 //
 //	Node.do ── what happens to partitions ──▶ Journal ── every 100 ms ──▶ segments, synced every second
 //	                                             │

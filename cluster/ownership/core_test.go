@@ -23,20 +23,20 @@ var (
 		`minmembers|(few|enough) ?members|decidedlately|closed|bootstrap|status|longestwindow`)
 )
 
-// coreFiles returns the files of the core's reading list in CONTRIBUTING.md.
+// coreFiles returns the files of the core's reading list in doc.go.
 func coreFiles(t *testing.T) (names []string) {
 	t.Helper()
-	page, err := os.ReadFile("../../CONTRIBUTING.md")
+	page, err := os.ReadFile("doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, list, _ := strings.Cut(string(page), "## Code tour: the ownership protocol")
-	list, _, _ = strings.Cut(list, "\n## ")
-	for _, m := range regexp.MustCompile("`cluster/ownership/(\\w+\\.go)`").FindAllStringSubmatch(list, -1) {
+	_, list, _ := strings.Cut(string(page), "// # Code tour")
+	list, _, _ = strings.Cut(list, "// Outside the core")
+	for _, m := range regexp.MustCompile(` (\w+\.go)`).FindAllStringSubmatch(list, -1) {
 		names = append(names, m[1])
 	}
 	if !slices.Contains(names, "hooks.go") {
-		t.Fatal("CONTRIBUTING.md has no reading list of the core")
+		t.Fatal("doc.go has no reading list of the core")
 	}
 	return names
 }

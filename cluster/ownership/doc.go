@@ -1,5 +1,6 @@
-// Package ownership decides which node of a cluster may decide for which partition. Of nodes that hear each
-// other at most one may at any moment, and when a partition moves between live nodes no count is lost.
+// Package ownership is the protocol that elects a leader for each partition of the keys, and
+// replicates its counts. Of nodes that hear each other, at most one may decide for a partition at
+// any moment, and no count is lost when a partition moves between live nodes.
 //
 // A [Machine] is one node's side of this protocol. It has no network, clock, goroutine or log. The driver passes
 // events in, each with the present instant, and fetches what follows. The same events always have the same outcome.
@@ -45,10 +46,37 @@
 // If it is not known who may decide, nobody does, and calls wait. What a holder has admitted and not replicated is lost with
 // it: its last moments, or up to 200 ms if its links had failed before. Nothing defends against nodes that lie.
 //
-// # How to read on
+// # Code tour
 //
-// That is the core, and CONTRIBUTING.md has its reading list. All else stands beside it: hooks.go says what that is, and
-// where it joins in.
+// The core of the package has about 2,000 lines. It never refers to the rest, and a test enforces
+// this. Read it in this order:
+//
+//  1. doc.go and timing.go have the five main concepts, the invariants and the timeouts.
+//  2. generation.go and partition.go define generations (leader terms). They also define the roles
+//     that a node can have for a partition, and how those roles change.
+//  3. core.go and receive.go receive timer ticks, membership changes and messages. The function
+//     evaluate then takes the next step for a partition.
+//  4. hooks.go defines the hooks through which the core calls the remaining code. It says what that
+//     code does, and how to skip the hooks on a first reading.
+//  5. peer.go and heartbeat.go track which nodes are alive and which partitions they hold.
+//  6. permit.go and pledge.go implement permits (leader leases). The holder may make decisions only
+//     while it has a current promise from the other nodes not to take over.
+//  7. round.go implements rounds (elections). By winning a round, a copy can replace an unreachable
+//     holder, or a holder can continue without an unreachable copy.
+//  8. holding.go, replicate.go, log.go and copy.go implement copies (replicas). They choose the
+//     node that gets the copy, and send that node snapshots and changes.
+//  9. handoff.go implements handoffs, which move a partition to the node that should hold it.
+//  10. steady.go lets ticks skip the partitions that have nothing to do, and explains why permits
+//     stay safe.
+//
+// Outside the core, these are useful as you read:
+//
+//   - message.go defines the messages.
+//   - machine.go connects the hooks to the code outside the core.
+//   - cluster/loop.go runs the protocol in a real node.
+//   - cluster/peer/doc.go explains how messages are transported, and how nodes of different
+//     releases work together.
+//   - cluster/sim/testdata has scripted scenarios that show the protocol step by step.
 //
 // This package belongs to the implementation and may change without notice.
 package ownership

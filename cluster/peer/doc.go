@@ -1,6 +1,6 @@
-// Package peer keeps the nodes of a cluster connected, and carries what they send each other. It alone knows the protocol
-// between nodes, peer.proto. It decides nothing: [Transport.Send] and [Transport.Forward] take what is to be sent, and a
-// [Handler] gets what arrives.
+// Package peer is the gRPC transport between a cluster's nodes. It alone knows the protocol between
+// nodes, peer.proto. It decides nothing: [Transport.Send] and [Transport.Forward] take what is to
+// be sent, and a [Handler] gets what arrives.
 //
 // # Connections and streams
 //

@@ -1,6 +1,7 @@
-// Package sim runs whole clusters of ownership machines in virtual time. Nodes start, drain, crash, vanish
-// and are paused at any moment, messages are lost and networks split, while clients ask for units, hold
-// leases and settle meters. Meanwhile it checks what the machines promise:
+// Package sim tests the protocol of package ownership by simulating whole clusters in virtual time.
+// Nodes start, drain, crash, vanish and are paused at any moment, messages are lost and networks
+// split, while clients ask for units, hold leases and settle meters. Meanwhile it checks what the
+// machines promise:
 //
 //   - Of nodes that reach each other no two may decide for one partition. They have 161 ms to settle that after the connection was
 //     repaired or one woke, and longer where messages are lost.

@@ -1,5 +1,5 @@
-// Command sluice is a rate limiter service, and what goes with it: a gateway, a demo and
-// tools for people.
+// Command sluice runs a rate limiter node, the gateway or a demo, and has the commands with which
+// operators inspect and manage them.
 package main
 
 import (

@@ -1,4 +1,5 @@
-// Package account works out a customer's plan from the policy and from what the application says.
+// Package account computes a customer's plan (its status, tier, quotas and organization) from the
+// policy and the result of a key lookup.
 //
 // It is the only place with that rule. Checks, usage reports, the admin API and the gateway get their
 // entries in different ways, and all pass them to the functions here, which are pure.

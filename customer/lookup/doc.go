@@ -1,7 +1,7 @@
-// Package lookup asks the application whose an API key is, and caches the answers. Nodes and the
-// gateway share it. It knows nothing of ports or the cluster: each process asks by itself, and
-// only in an outage turns to a [Fallback] that its owner supplies. Organizations are known through
-// their keys, also those in other caches: see organization.go.
+// Package lookup calls the user's application to find the customer and tier of an API key, and
+// caches the responses. Nodes and the gateway share it. It knows nothing of ports or the cluster:
+// each process asks by itself, and only in an outage turns to a [Fallback] that its owner supplies.
+// Organizations are known through their keys, also those in other caches: see organization.go.
 //
 // # States of a key
 //

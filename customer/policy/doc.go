@@ -1,5 +1,5 @@
-// Package policy reads the policy file. The file says which tiers there are and what each allows. It may also have a
-// directory, which says of single keys what their tier and status are:
+// Package policy parses and validates the policy file, which defines the tiers and their limits.
+// The file may also have a directory, which lists keys with their tier and status:
 //
 //	tiers:
 //	  free: {windows: [{limit: 10, per: 1m}], concurrent: 2}

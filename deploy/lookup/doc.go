@@ -1,4 +1,4 @@
-// Package lookup has no code. This folder holds examples of the application's side of key lookups,
-// for SQLite and PostgreSQL, and the sample API of docs/plans.md. make test-databases runs their
-// tests.
+// Package lookup has examples of the application's side of key lookups, for SQLite and PostgreSQL,
+// and the sample API of docs/plans.md. Its only Go code is their tests, which make test-databases
+// runs.
 package lookup

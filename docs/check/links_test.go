@@ -88,7 +88,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 func TestReadmeLinksToEveryPage(t *testing.T) {
 	linked := links(t, "README.md")
 	for _, page := range glob(t, "docs/*.md", "docs/*/*.md") {
-		if !slices.Contains(linked, page) {
+		if !slices.Contains(linked, page) && page != "docs/README.md" {
 			t.Errorf("add %s to the index in README.md", page)
 		}
 	}

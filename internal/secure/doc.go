@@ -1,5 +1,6 @@
-// Package secure authenticates the callers of a port by certificates and tokens. It does not depend on the protocol
-// that is served there: securerpc and securehttp connect it with gRPC and net/http.
+// Package secure loads and reloads TLS certificates and tokens, and authenticates the callers of a
+// port with them. It does not depend on the protocol that is served there: securerpc and securehttp
+// connect it with gRPC and net/http.
 //
 // [Open] makes a [Guard] from a [Port], which names the files. [Guard.Watch] reloads them. Valid new contents replace
 // those in use; invalid ones are logged. [Credentials] do the same for a client.
@@ -9,6 +10,4 @@
 //
 // [Caller.Revoked] ends a stream whose token was removed. [Guard.Condition] and [Guard.RejectedCallers] say what operators
 // need to know.
-//
-// This package belongs to the implementation and may change without notice.
 package secure

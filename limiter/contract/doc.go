@@ -1,5 +1,5 @@
-// Package contract is the API contract as code: the exact errors and headers that a client of the API gets. The contract in
-// prose is docs/contract.md.
+// Package contract defines the exact errors and rate limit headers that an API's clients get.
+// docs/contract.md describes them.
 //
 // A gateway that denies a request first sets the headers of the decision, and then writes the error:
 //

@@ -1,4 +1,4 @@
-// Package admin serves operators on a port of its own: the services of sluice.admin.v1 over gRPC, and over HTTP the
+// Package admin serves a node's admin port: the gRPC services of sluice.admin.v1, and over HTTP the
 // metrics, profiles and the status page of package statusz.
 //
 // The package validates requests, hashes the key and resolves its tier. Then it asks the nodes through a [Cluster], and

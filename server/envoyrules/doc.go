@@ -1,5 +1,5 @@
-// Package envoyrules reads the configuration of envoyproxy/ratelimit, and finds the rule that a descriptor falls under. It has no
-// network and no clock, and counts nothing.
+// Package envoyrules parses the configuration files of envoyproxy/ratelimit, and finds the rule
+// that matches a request's descriptor. It has no network and no clock, and counts nothing.
 //
 //	domain: shop
 //	descriptors:

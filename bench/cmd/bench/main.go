@@ -1,5 +1,6 @@
-// Command bench measures Sluice beside servers that do nothing and beside other limiters, as scenario files say: in turns, in one
-// run, on this machine. It writes its report as Markdown to standard output, and each turn to standard error.
+// Command bench compares Sluice with other limiters and with servers that do nothing. It runs the
+// scenarios of a file in turns, on this machine. It writes its report as Markdown to standard
+// output, and each turn to standard error.
 //
 //	go run ./cmd/bench                           # all scenarios
 //	go run ./cmd/bench -only '^unary$' -pairs 3  # one, and less sure

@@ -1,4 +1,5 @@
-// Command siege disturbs a cluster of real nodes under load, and judges from outside whether it keeps its promises.
+// Command siege injects failures into a cluster of real nodes under load, and checks from outside
+// that the documented limits hold.
 //
 //	go run ./cmd/siege chaos                      # nodes join, stop, die, slow down and lose each other
 //	go run ./cmd/siege rehearse -from COMMIT      # upgrades, scaling, wrong answers of DNS

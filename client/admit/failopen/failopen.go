@@ -1,6 +1,6 @@
-// Package failopen lets the gateway tell its client about requests that it rejects whatever the limiter
-// says, such as those with an unknown key. The nodes count them, but during an outage they must not use up
-// the fail-open allowance that all customers share.
+// Package failopen keeps requests that the gateway rejects anyway, such as those with an unknown
+// key, out of the fail-open allowance. The nodes count them, but during an outage they must not use
+// up the allowance that all customers share.
 package failopen
 
 import (

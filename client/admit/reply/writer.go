@@ -1,5 +1,5 @@
-// Package reply has the http.ResponseWriter of a limited request. It keeps the contract's headers in
-// the response, and gets an early response to a client that is still uploading.
+// Package reply wraps the http.ResponseWriter of a rate-limited request. It keeps the contract's
+// headers in the response, and gets an early response to a client that is still uploading.
 package reply
 
 import (

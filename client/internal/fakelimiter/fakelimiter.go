@@ -1,6 +1,6 @@
-// Package fakelimiter is a limiter for the tests of package client and of packages that use it. A [Limiter] is served
-// over connections in memory, which work in a testing/synctest bubble, and a [Cluster] has several nodes, in memory or
-// over loopback.
+// Package fakelimiter is a fake Sluice node for the tests of package client and of packages that
+// use it. A [Limiter] is served over connections in memory, which work in a testing/synctest
+// bubble, and a [Cluster] has several nodes, in memory or over loopback.
 //
 // All keys together share one count of units, and each key has the same number of slots, and meters of its own. A
 // test sees every call, and can make calls of each method fail, take longer, or get no answer.

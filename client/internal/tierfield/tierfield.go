@@ -1,6 +1,7 @@
-// Package tierfield says which texts in a request's field tier each node refuses, whatever its policy. The client needs
-// that while no node answers, and the limiter for tests always. The parser of nodes would bring the engine and YAML into
-// each program, so a test of package client compares the two.
+// Package tierfield validates a request's tier field: it finds the values that every node rejects,
+// whatever its policy. The client needs that while no node responds, and the fake limiter always
+// does. The parser of nodes would bring the engine and YAML into each program, so a test of package
+// client compares the two.
 package tierfield
 
 import (

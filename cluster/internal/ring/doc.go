@@ -1,4 +1,4 @@
-// Package ring computes which member of the cluster should hold which partition.
+// Package ring assigns partitions (groups of keys) to nodes by consistent hashing.
 //
 // A View has the result for one set of members: for every partition its owner, and its successor,
 // which is the member that would own the partition if the owner were gone. Nodes that know the same
@@ -33,5 +33,9 @@
 // hand the partition to the new owner. If all members outside one zone drain, the successors are those
 // of a cluster without zones.
 //
-// This package belongs to the implementation and may change without notice.
+// # Code tour
+//
+//  1. limiter/identity.go hashes a key to one of 1,021 partitions.
+//  2. table.go computes the owner and the successor of each partition.
+//  3. view.go is the result that a node uses.
 package ring

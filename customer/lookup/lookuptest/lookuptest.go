@@ -1,4 +1,4 @@
-// Package lookuptest has an application that serves key lookups. Only tests import it.
+// Package lookuptest is a fake application that serves key lookups. Only tests import it.
 package lookuptest
 
 import (

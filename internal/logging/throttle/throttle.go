@@ -1,5 +1,5 @@
-// Package throttle limits how often the log has a line about something that may happen with each request. Without it one wrong gateway
-// would write a line for each of its calls.
+// Package throttle limits how often a message is logged, for events that may happen with every
+// request. Without it one wrong gateway would write a line for each of its calls.
 package throttle
 
 import (

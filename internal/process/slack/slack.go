@@ -1,12 +1,11 @@
-// Package slack allows the system to wake the threads of this process a little late.
+// Package slack sets the process's timer slack, which saves CPU time by letting the system wake its
+// threads a little late.
 //
 // Go's runtime has a monitor thread. While there is work it sleeps for 20 µs at a time, and takes the processor from threads that
 // have been in a system call for so long. With exact timers that alone is up to a tenth of what a busy node costs, and more where
 // nodes share processors: a call that was only interrupted loses its place, and a thread has to be woken twice. The system may
 // prolong each of these sleeps, as all others, by the thread's timer slack. No decision depends on it, as they use the clock, and
 // never the time at which a timer ended.
-//
-// This package belongs to the implementation and may change without notice.
 package slack
 
 import "time"

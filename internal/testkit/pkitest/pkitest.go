@@ -1,6 +1,4 @@
-// Package pkitest makes authorities and certificates for tests.
-//
-// This package belongs to the implementation and may change without notice.
+// Package pkitest creates CAs and certificates for tests.
 package pkitest
 
 import (

@@ -1,4 +1,5 @@
-// Package testlog holds a log that tests read while the program writes it. Only tests import it.
+// Package testlog is a log buffer that tests can read while the program writes to it. Only tests
+// import it.
 package testlog
 
 import (

@@ -1,10 +1,8 @@
-// Package httpbody lets a server answer requests whose body it did not read.
+// Package httpbody lets an HTTP server respond to a request whose body it didn't read.
 //
 // Before net/http answers such a request over HTTP/1 it waits for the body, so that the next request on the connection
 // can be read. A body that never comes, as from a gateway that passes on Content-Length alone, holds up the answer until
 // the server's read timeout.
-//
-// This package belongs to the implementation and may change without notice.
 package httpbody
 
 import (

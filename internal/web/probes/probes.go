@@ -1,4 +1,5 @@
-// Package probes serves the pages that monitoring asks a process for: /livez, /readyz, /healthcheck and /metrics.
+// Package probes serves the health checks and the metrics page: /livez, /readyz, /healthcheck and
+// /metrics.
 package probes
 
 import (

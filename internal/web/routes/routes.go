@@ -1,4 +1,5 @@
-// Package routes lists what a port serves, so that a test can call all of it without credentials.
+// Package routes is an HTTP mux that lists its routes, so that a test can call all of them without
+// credentials.
 package routes
 
 import "net/http"

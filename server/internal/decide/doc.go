@@ -1,4 +1,5 @@
-// Package decide is the one way from a request to its decision, whatever port it came by.
+// Package decide turns a request into a decision, for all of a node's ports: it finds the key's
+// plan, and has this node or the key's leader count the request.
 //
 //	rpc, httpauth, envoy  ── items ──▶  decide  ──▶  cluster  ──▶  limiter
 //	                      ◀─ results ─
@@ -26,6 +27,4 @@
 // whose limits come from elsewhere. organization.go counts a key together with its organization.
 //
 // A denial is a result. Errors are those of package rpcerror, and name fields as the messages of sluice.v1 do.
-//
-// This package belongs to the implementation and may change without notice.
 package decide

@@ -1,12 +1,11 @@
-// Package nameindex links the keys and organizations that a policy lists with the identities by which nodes count them.
+// Package nameindex maps the keys and organizations that a policy lists to and from the hashed
+// identities under which nodes count them.
 //
 // A policy has the SHA-256 of a key, and the table of keys has its keyed hash. Neither can be computed from the other, so
 // only a call, which has the key itself, shows that the two belong together. A node notes that at the first call of each
 // listed key. Without these notes an operator could not get from a customer's name to its counts, nor back.
 //
 // For looked-up keys the node's cache of lookups has that link, and [FindLookedUp] searches it.
-//
-// This package belongs to the implementation and may change without notice.
 package nameindex
 
 import (

@@ -1,4 +1,5 @@
-// Package reload owns a node's policy and its rules for Envoy, and replaces them while the node runs.
+// Package reload reloads a node's policy and its rules for Envoy when a file changes, on SIGHUP, or
+// from xDS.
 //
 // Every change takes the same steps. A source (a changed file, SIGHUP or an xDS server)
 // supplies candidates. The pure function resolve decides on the next [Snapshot], publish puts it

@@ -7,6 +7,4 @@
 //
 // A key is sent in the body of a POST. It appears neither in the page nor in a log; the answer shows its identity,
 // which is a keyed hash.
-//
-// This package belongs to the implementation and may change without notice.
 package statusz

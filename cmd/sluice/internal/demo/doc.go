@@ -1,5 +1,6 @@
-// Package demo has what `sluice demo` needs beside a node and a gateway: a policy with six keys, the gateway's
-// configuration, and a small API as the upstream. The API does not limit requests; the gateway does.
+// Package demo has the sample setup of `sluice demo`: a policy with six keys, the gateway's
+// configuration, and a small API as the upstream. The API does not limit requests; the gateway
+// does.
 //
 // The endpoints of the API:
 //

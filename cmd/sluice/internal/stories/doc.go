@@ -1,5 +1,6 @@
-// Package stories has only tests. They run one table of customer stories through every way into
-// Sluice, for every kind of customer, so that all paths must give the same result.
+// Package stories has the end-to-end tests of what customers see. They run one table of customer
+// stories through every way into Sluice, for every kind of customer, so that all paths must give
+// the same result.
 //
 //   - table_test.go has the stories, and steps_test.go the steps that they consist of.
 //   - support_test.go has the steps of the company's own staff and dashboard.

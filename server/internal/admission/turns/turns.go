@@ -15,8 +15,6 @@
 //   - They still get all the CPU time that the others leave, in equal turns.
 //   - Credit is limited, so a gateway that starts to flood soon joins the queue.
 //   - No connection waits for its client while it is first in the queue.
-//
-// This package belongs to the implementation and may change without notice.
 package turns
 
 import (

@@ -1,7 +1,5 @@
-// Package answer translates a result into what the client of an API sees: the headers of the API contract, and the error of a denial.
-// /v1/auth, the JSON methods and Envoy's two services share it.
-//
-// This package belongs to the implementation and may change without notice.
+// Package answer converts a decision into what an API's clients see: the rate limit headers, and
+// the error of a denial. /v1/auth, the JSON methods and Envoy's two services share it.
 package answer
 
 import (

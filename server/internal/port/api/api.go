@@ -1,7 +1,6 @@
-// Package api translates the messages of sluice.v1 into the items of package decide, and its results into messages. gRPC and JSON
-// share it. Each function that takes a call decides by it, and blocks as that does.
-//
-// This package belongs to the implementation and may change without notice.
+// Package api converts the requests of sluice.v1 into the items of package decide, and its results
+// into responses. gRPC and JSON share it. Each function that takes a call decides by it, and blocks
+// as that does.
 package api
 
 import (

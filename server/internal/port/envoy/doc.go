@@ -1,5 +1,5 @@
-// Package envoy serves two gRPC services that Envoy calls, on the port for gateways. Each translates a request into items of package decide,
-// and the results into its answer.
+// Package envoy serves Envoy's ext_authz and rate limit services on a node's gRPC port. Each
+// translates a request into items of package decide, and the results into its answer.
 //
 //   - envoy.service.ratelimit.v3 (ratelimit.go): a descriptor with an entry api_key is a check of that key, and an entry tier names its tier.
 //     If a [Ruleset] has the request's domain, its rules decide instead (byrules.go). Without rules, each descriptor is checked and
@@ -10,6 +10,4 @@
 // The messages are those of proto/sluice/envoy/v1, which has only the fields that count. To read or write another field, add it there.
 //
 // If no decision is possible the call fails, so that the failure mode in Envoy's configuration applies.
-//
-// This package belongs to the implementation and may change without notice.
 package envoy

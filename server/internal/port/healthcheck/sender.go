@@ -1,4 +1,4 @@
-// Package healthcheck tells the senders of health checks apart.
+// Package healthcheck identifies who sent a health check.
 //
 // A node that is set aside fails health checks so that load balancers choose another node. For two
 // kinds of sender, a failure would do harm instead:

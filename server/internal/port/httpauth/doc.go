@@ -1,4 +1,4 @@
-// Package httpauth serves gateways that ask over HTTP.
+// Package httpauth serves a node's HTTP port: /v1/auth for proxies such as nginx, and the JSON API.
 //
 //   - GET or POST /v1/auth decides a request by its headers, for gateways with forward authentication. Status 200 lets the request
 //     pass. Any other answer is meant for the gateway's client, and follows the API contract.
@@ -13,6 +13,4 @@
 //
 // A client can set any header that its gateway passes on. So the tier and the cost of a request are
 // read only on a port with tokens, whose gateways must set or remove these headers themselves.
-//
-// This package belongs to the implementation and may change without notice.
 package httpauth

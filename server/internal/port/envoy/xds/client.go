@@ -1,4 +1,5 @@
-// Package xds gets the rules for Envoy from an xDS server, as Envoy Gateway is one: state of the world, over the aggregated service.
+// Package xds fetches the rate limit rules for Envoy from an xDS server, such as Envoy Gateway. It
+// uses the state-of-the-world variant of the aggregated discovery service.
 //
 // # States and failures
 //
@@ -15,8 +16,6 @@
 //	refusing   one more response to refuse                            NACK after 1 s to 30 s    refusing
 //
 // Each attempt has a new connection, so it resolves the server's name again and has the newest certificates.
-//
-// This package belongs to the implementation and may change without notice.
 package xds
 
 import (
