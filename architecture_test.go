@@ -1,201 +1,231 @@
-// Package sluice holds no code: only the test that keeps the house's packages apart.
+// Package sluice has no code, only the tests that enforce the repository's layout.
 package sluice
 
 import (
-	"go/parser"
-	"go/token"
-	"io/fs"
+	"fmt"
+	"maps"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
+	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
 
+// layers lists the top-level folders from the top down. A folder may import only those in later
+// rows, so two folders in one row don't import each other.
+//
+// The rules in this file don't apply to _test.go files, which may start a real node through a
+// higher layer's public package.
+var layers = [][]string{
+	{"cmd"},
+	{"server", "gateway"},
+	{"customer"},
+	{"cluster", "client"},
+	{"proto"},
+	{"limiter"},
+	{"internal"},
+}
+
+// outside lists the other top-level folders. They may import any layer, and no layer imports them.
+var outside = []string{"bench", "clients", "deploy", "docs", "make"}
+
+const maxInternalFolders = 12
+
+// libraries says which packages may import a library, so that it stays easy to replace.
+var libraries = map[string]string{
+	"github.com/buraksezer/consistent": "cluster/internal/ring",
+	"github.com/dunglas/httpsfv":       "server/internal/port/answer",
+	"github.com/envoyproxy":            "server/internal/port/envoy server/envoyrules",
+	"github.com/hashicorp/memberlist":  "cluster/gossip",
+	"github.com/prometheus":            "server/metrics gateway/metrics customer/policymetrics internal/exporter",
+	"github.com/spf13":                 "cmd",
+	"go.opentelemetry.io":              "server/trace",
+}
+
 const (
-	module   = "github.com/overten/sluice/"
 	commands = "cmd/sluice/internal/"
+	ports    = "server/internal/port/"
 )
 
-// rules say which of our packages may import which, and who may import what from others.
-// Dependencies point one way: cmd → server → limiter, client → proto and the contract.
-var rules = []struct {
-	from   string // the folder that the rule is for, with all below it
-	except string // but not these, separated by spaces
-	banned string // an import, with all below it
-	why    string
-}{
-	{"limiter", "customer/policy", module, "the engine and the contract import nothing of ours"},
-	{"customer/policy", "", module + "limiter/contract", "policies know nothing of HTTP"},
-	{"customer/policy", "", module + "server", "dependencies point one way: server imports policy"},
-	{"limiter/contract", "", "google.golang.org/", "the contract is standard library only"},
-	{"limiter/contract", "", "github.com/", "the contract is standard library only"},
-	{"limiter/contract", "", "go.yaml.in/", "the contract is standard library only"},
-	{"proto/sluice", "", module, "generated code knows only itself"},
-	{"internal", "client/admit", module + "client", "what client, server and commands share imports none of them"},
-	{"client/admit", "", module + "client/httplimit", "the middleware and the gateway are built on it"},
-	{"server", "", module + "client/admit", "it is built on the gateways' client"},
-	{"internal", "", module + "server", "what client, server and commands share imports none of them"},
-	{"internal", "", module + "cmd", "what client, server and commands share imports none of them"},
-	{"internal", "", module + "cluster", "what client, server and commands share imports none of them"},
-	{"internal", "", module + "proto", "what client, server and commands share imports none of them"},
-	{"customer/account", "", "net", "its functions are pure"},
-	{"customer/account", "", "log", "its functions are pure"},
-	{"customer/account", "", "sync", "its functions are pure"},
-	{"internal", "proto/rpcerror client/admit customer/account", module + "limiter", "what client, server and commands share imports none of them"},
-	{"client", "", module + "server", "a gateway that imports the client gets no server"},
-	{"client", "", module + "customer/policy", "a gateway that imports the client gets no YAML"},
-	{"client", "", module + "cmd", "dependencies point one way: cmd imports client"},
-	{"client", "", "github.com/spf13/", "a library has no command line"},
-	{"cluster", "", module + "server", "dependencies point one way: server imports cluster"},
-	{"cluster", "", module + "client", "a node asks no node through the gateways' client"},
-	{"cluster", "", module + "cmd", "dependencies point one way: cmd imports cluster"},
-	{"cluster", "", module + "customer/policy", "nodes agree on tiers by name, and know no files"},
-	{"cluster", "cluster/peer", module + "proto", "one package speaks the peer proto"},
-	{"cluster/ownership", "", "google.golang.org/", "the machine knows no network"},
-	{"cluster/ownership", "", module + "cluster/peer", "the machine knows no network"},
-	{"cluster/ownership", "", module + "cluster/gossip", "the machine knows no network"},
-	{"cluster/ownership", "", "log", "the machine knows no log"},
-	{"cluster/ownership", "", "sync", "the machine knows no goroutine"},
-	{"cluster/ownership", "", "context", "the machine knows no goroutine"},
-	{"cluster/internal/sickness", "", "net", "the detector knows no network"},
-	{"cluster/internal/sickness", "", "log", "the detector knows no log"},
-	{"cluster/internal/sickness", "", "sync", "the detector knows no goroutine"},
-	{"", "cluster/internal/ring", "github.com/buraksezer/consistent", "one package knows how the ring is made"},
-	{"", "cluster/gossip", "github.com/hashicorp/memberlist", "one package knows how members are found"},
-	{"", "server/metrics gateway/metrics customer/policymetrics internal/exporter", "github.com/prometheus/", "only these packages export metrics"},
-	{"internal/secure", "", module + "cluster", "it knows files, certificates and tokens, and not what they protect"},
-	{"internal/secure", "", module + "proto", "it knows files, certificates and tokens, and not what they protect"},
-	{"customer/lookup", "", module + "cluster", "nodes and the gateway share it, so it knows no cluster"},
-	{"customer/lookup", "", module + "proto", "nodes and the gateway share it, so it knows no port"},
-	{"customer/lookup", "", module + "server/internal/decide", "nodes and the gateway share it, so it knows no port"},
-	{"internal/web/httpbody", "", module, "it knows HTTP, and nothing of what is asked"},
-	{"internal/process/slack", "", module, "it knows the system, and nothing of what runs on it"},
-	{"", "", module + "internal/testkit/pkitest", "certificates of tests are for tests"},
-	{"", "", module + "internal/testkit/racetest", "it is for tests"},
-	{"", "", module + "customer/lookup/lookuptest", "it is for tests"},
-	{"", "", module + "server/internal/admission/admissiontest", "it is for tests"},
-	{"", "", module + "internal/testkit/shorttest", "it is for tests"},
-	{"", "", module + "internal/testkit/testlog", "it is for tests"},
-	{"", "", module + "internal/testkit/testrand", "it is for tests"},
-	{"", "internal/testkit/testlog cluster/gossip/gossiptest " + commands + "clitest", module + "internal/testkit/testwait", "it is for tests"},
-	{"", "cluster/gossip/gossiptest " + commands + "clitest", module + "internal/testkit/memnet", "it is for tests"},
-	{"", "cluster/gossip/gossiptest", module + "cluster/gossip/gossiptest", "what looks for leaks is for tests"},
-	{"", "", module + commands + "clitest", "it is for tests"},
-	{commands + "cli", "", module + "cmd", "what the commands share knows none of them"},
-	{commands, "", module + commands + "servecmd", "what groups of commands share belongs in package cli"},
-	{commands, "", module + commands + "admincmd", "what groups of commands share belongs in package cli"},
-	{commands, "", module + commands + "callcmd", "what groups of commands share belongs in package cli"},
-	{commands, "", module + commands + "restorecmd", "what groups of commands share belongs in package cli"},
-	{commands, commands + "servecmd", module + commands + "policycmd", "what groups of commands share belongs in package cli"},
-	{"server", "", module + "client", "a node asks no node through the gateways' client"},
-	{"server", "", module + "cmd", "dependencies point one way: cmd imports server"},
-	{"server", "", "github.com/spf13/", "only the command knows its flags"},
-	{"server/admin", "", module + "proto/sluice/v1", "faces for gateways alone speak the public proto"},
-	{"server/metrics", "", module + "proto/sluice/v1", "faces for gateways alone speak the public proto"},
-	{"server/internal/decide", "", module + "server/trace", "package decide has an interface of its own for the tracer"},
+// bans are the imports that the layers allow, but that we don't want. Each field lists folders, and
+// includes what is below them. An import of ours begins with "./".
+var bans = []struct{ from, except, imports, why string }{
+	{commands + "cli", "", "./cmd", "what the commands share knows none of them"},
+	{commands, "", "./" + commands + "servecmd ./" + commands + "admincmd ./" + commands + "callcmd ./" + commands + "restorecmd",
+		"what groups of commands share belongs in package cli"},
+	{commands, commands + "servecmd", "./" + commands + "policycmd", "what groups of commands share belongs in package cli"},
+	{"server", "", "./client", "nodes call each other through package cluster"},
+	{"server/admin server/internal/statusz server/metrics", "", "./proto/sluice/v1", "only the ports for gateways speak the public API"},
 	{"server/internal/decide", "", "net", "it knows no port"},
-	{"server/internal/port/httpauth", "", module + "server/internal/port/rpc", "ports do not know each other"},
-	{"server/internal/port/envoy", "", module + "server/internal/port/rpc", "ports do not know each other"},
-	{"server/internal/port/rpc", "", module + "cluster/peer", "a port translates, and package decide asks the cluster"},
-	{"server/internal/port/httpauth", "", module + "cluster", "a port translates, and package decide asks the cluster"},
-	{"server/internal/port/envoy", "", module + "cluster", "a port translates, and package decide asks the cluster"},
-	{"", "server/trace", "go.opentelemetry.io/", "one package exports traces"},
-	{"", "server/internal/port/envoy", "github.com/envoyproxy/", "one package speaks Envoy's protocols"},
-	{"", "server/internal/port/answer", "github.com/dunglas/httpsfv", "one package writes structured fields"},
+	{"server/internal/decide", "", "./server/trace", "it has its own interface for the tracer"},
+	{ports + "httpauth " + ports + "envoy", "", "./" + ports + "rpc", "ports don't know each other"},
+	{ports + "httpauth " + ports + "envoy", "", "./cluster", "a port translates, and package decide calls the cluster"},
+	{ports + "rpc", "", "./cluster/peer", "a port translates, and package decide calls the cluster"},
+	{"customer", "", "./cluster ./client ./proto", "nodes and the gateway share it, so it knows neither's protocols"},
+	{"customer/policy", "", "./limiter/contract", "policies know nothing of HTTP"},
+	{"cluster", "cluster/peer", "./proto", "one package speaks the protocol between nodes"},
+	{"limiter/contract", "", "./ github.com golang.org google.golang.org go.yaml.in", "it uses only the standard library"},
 }
 
-func TestDependenciesPointOneWay(t *testing.T) {
-	checked := 0
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
+// pure lists the packages that get the time as an argument and start no goroutines, so that the same
+// calls always have the same results. Each has further imports that it must not have.
+var pure = map[string]string{
+	"limiter":                   "./ net log os context math/rand crypto/rand google.golang.org",
+	"cluster/ownership":         "./cluster/peer ./cluster/gossip net log os sync context google.golang.org",
+	"cluster/internal/sickness": "net log os sync",
+	"customer/account":          "net log os sync",
+}
+
+// routePackage turns a request into limits, for the gateway and for the commands that explain it.
+const routePackage = "gateway/route"
+
+// rules each return the violations in a tree.
+var rules = map[string]func(tree) []string{
+	"layers":       checkLayers,
+	"internal":     checkInternal,
+	"commands":     checkCommands,
+	"test support": checkTestSupport,
+	"libraries":    checkLibraries,
+	"bans":         checkBans,
+	"purity":       checkPurity,
+	"route":        checkRoute,
+}
+
+func TestArchitecture(t *testing.T) {
+	code := readTree(t, os.DirFS("."))
+	for name, rule := range rules {
+		for _, violation := range rule(code) {
+			t.Errorf("%s: %s", name, violation)
 		}
-		if d.IsDir() && (path == "bench" || path == filepath.Join("deploy", "check") || d.Name() == "testdata" || strings.HasPrefix(d.Name(), ".") && path != ".") {
-			return filepath.SkipDir
+	}
+}
+
+// A rule for a folder that has moved would never fail.
+func TestRulesNameFoldersThatExist(t *testing.T) {
+	lists := slices.Concat(slices.Concat(layers...), outside, slices.Collect(maps.Values(libraries)), slices.Collect(maps.Keys(pure)))
+	imports := slices.Collect(maps.Values(pure))
+	for _, ban := range bans {
+		lists, imports = append(lists, ban.from, ban.except), append(imports, ban.imports)
+	}
+	ours := slices.DeleteFunc(strings.Fields(strings.Join(imports, " ")), func(name string) bool { return !within(name, "./") })
+	for _, folder := range append(strings.Fields(strings.Join(lists, " ")), ours...) {
+		if _, err := os.Stat(folder); err != nil {
+			t.Error(err)
 		}
-		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-			return nil
+	}
+}
+
+// rank returns the row in layers of a path's top-level folder, or -1.
+func rank(name string) int {
+	return slices.IndexFunc(layers, func(row []string) bool { return slices.Contains(row, top(name)) })
+}
+
+func checkLayers(code tree) (violations []string) {
+	for _, f := range code {
+		if rank(f.path) < 0 && !slices.Contains(outside, top(f.path)) {
+			violations = append(violations, f.path+" is in no layer")
 		}
-		checked++
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
-		if err != nil {
-			return err
+	}
+	return append(violations, code.forbid("a layer imports only lower ones", func(f file, imported string) bool {
+		dir, ours := strings.CutPrefix(imported, "./")
+		return ours && top(dir) != top(f.path) && rank(dir) <= rank(f.path)
+	})...)
+}
+
+func checkInternal(code tree) (violations []string) {
+	folders := make(map[string]bool)
+	for _, dir := range code.packages() {
+		below, ok := strings.CutPrefix(dir, "internal/")
+		if !ok {
+			continue
 		}
-		for _, spec := range file.Imports {
-			imported, _ := strconv.Unquote(spec.Path.Value)
-			for _, r := range rules {
-				in := func(folder string) bool { return within(filepath.ToSlash(path), folder) }
-				if in(r.from) && !slices.ContainsFunc(strings.Fields(r.except), in) && within(imported, r.banned) {
-					t.Errorf("%s imports %s: %s", path, imported, r.why)
-				}
-			}
+		folders[top(below)] = true
+		if users := code.usersOf(dir); len(users) < 2 && !within(dir, "internal/testkit") {
+			violations = append(violations, fmt.Sprintf("%s is needed only by %v: move it into that layer's own internal", dir, users))
 		}
-		return nil
+	}
+	if len(folders) > maxInternalFolders {
+		violations = append(violations, fmt.Sprintf("internal has %d folders: group them by subject", len(folders)))
+	}
+	return violations
+}
+
+func checkCommands(code tree) (violations []string) {
+	for _, f := range code {
+		isCommand := path.Dir(f.dir()) == "cmd" && f.packageName == "main"
+		if top(f.path) == "cmd" && !isCommand && !within(f.path, commands) {
+			violations = append(violations, f.path+" is neither a command nor in "+commands)
+		}
+	}
+	return violations
+}
+
+// isTestSupport reports whether a package is only for tests. testhook isn't, because the program
+// reads the settings that tests give it there.
+func isTestSupport(dir string) bool {
+	return strings.HasSuffix(dir, "test") || dir == "client/internal/fakelimiter" ||
+		within(dir, "internal/testkit") && dir != "internal/testkit/testhook"
+}
+
+func checkTestSupport(code tree) []string {
+	return code.forbid("it is for tests", func(f file, imported string) bool {
+		dir, ours := strings.CutPrefix(imported, "./")
+		return !isTestSupport(f.dir()) && (ours && isTestSupport(dir) || within(imported, "testing"))
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if checked < 30 {
-		t.Errorf("only %d files were checked", checked)
-	}
 }
 
-// The image is built from the folders that .dockerignore lets through.
-func TestImageHasEveryPackage(t *testing.T) {
-	ignore, err := os.ReadFile(".dockerignore")
-	if err != nil {
-		t.Fatal(err)
+func checkLibraries(code tree) (violations []string) {
+	for library, users := range libraries {
+		violations = append(violations, code.forbid("only "+users+" may", func(f file, imported string) bool {
+			return within(imported, library) && !within(f.path, users)
+		})...)
 	}
-	deps, err := exec.Command("go", "list", "-deps", "./cmd/sluice").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	copied := strings.Split(string(ignore), "\n")
-	for dep := range strings.FieldsSeq(string(deps)) {
-		if path, ours := strings.CutPrefix(dep, module); ours {
-			folder, _, _ := strings.Cut(path, "/")
-			if !slices.Contains(copied, "!"+folder) {
-				t.Errorf("%s is not copied into the build of the image: add !%s", dep, folder)
-			}
-		}
-	}
+	return violations
 }
 
-// within reports whether path is folder or below it. Everything is below "".
-func within(path, folder string) bool {
-	if folder == "" {
-		return true
+func checkBans(code tree) (violations []string) {
+	for _, ban := range bans {
+		violations = append(violations, code.forbid(ban.why, func(f file, imported string) bool {
+			return within(f.path, ban.from) && !within(f.path, ban.except) && within(imported, ban.imports)
+		})...)
 	}
-	folder = strings.TrimSuffix(folder, "/")
-	return path == folder || strings.HasPrefix(path, folder+"/")
+	return violations
 }
 
-var filesOfRow = regexp.MustCompile("`([\\w/]+\\.go)`")
+var impureNames = strings.Fields(goStatement + " time.Now time.Since time.Until time.Sleep time.After time.AfterFunc " +
+	"time.NewTimer time.NewTicker time.Tick")
 
-// CONTRIBUTING.md leads through the code by file. A name without a folder is in that of the name before it.
-func TestContributingNamesFilesThatExist(t *testing.T) {
-	text, err := os.ReadFile("CONTRIBUTING.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, lives, _ := strings.Cut(string(text), "\n## Code tour: the window, the lease and the ring\n")
-	lives, _, _ = strings.Cut(lives, "\n## Coding rules\n")
-	names := filesOfRow.FindAllStringSubmatch(lives, -1)
-	if len(names) < 20 {
-		t.Errorf("it names only %d files", len(names))
-	}
-	folder := ""
-	for _, name := range names {
-		file := filepath.FromSlash(name[1])
-		if dir := filepath.Dir(file); dir != "." {
-			folder = dir
-		}
-		if _, err := os.Stat(filepath.Join(folder, filepath.Base(file))); err != nil {
-			t.Errorf("%s is not there: %v", name[1], err)
+func checkPurity(code tree) (violations []string) {
+	for _, f := range code {
+		if _, ok := pure[f.dir()]; ok || within(f.path, routePackage) {
+			violations = append(violations, f.forbidNames("the package is pure", impureNames)...)
 		}
 	}
+	return append(violations, code.forbid("the package is pure", func(f file, imported string) bool {
+		return within(imported, pure[f.dir()])
+	})...)
+}
+
+// What shows that a package does I/O. Types such as http.Header and net.IP don't.
+var (
+	ioImports = "log os/exec crypto/tls google.golang.org/grpc"
+	ioNames   = strings.Fields("net.Conn net.Dial net.Dialer net.DialTimeout net.Listen net.ListenConfig net.Listener net.LookupHost " +
+		"net.LookupIP net.Resolver net.DefaultResolver http.Client http.DefaultClient http.Get http.Post http.Server http.Transport " +
+		"os.Create os.File os.Open os.OpenFile os.ReadDir os.ReadFile os.Stat os.WriteFile")
+)
+
+// checkRoute follows the imports of routePackage through all our packages. It allows only textfile
+// to do I/O, because the package that has the types of a plan also loads the policy file.
+func checkRoute(code tree) (violations []string) {
+	const why = routePackage + " depends on it, and must work without a client or I/O"
+	needed := code.dependenciesOf(routePackage)
+	delete(needed, "internal/configfile/textfile")
+	for _, f := range code {
+		if needed[f.dir()] {
+			violations = append(violations, f.forbidNames(why, ioNames)...)
+		}
+	}
+	return append(violations, code.forbid(why, func(f file, imported string) bool {
+		return needed[f.dir()] && (imported == "./client" || within(imported, ioImports))
+	})...)
 }
