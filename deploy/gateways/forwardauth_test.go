@@ -130,3 +130,13 @@ func TestCaddyGivesUpOnAHungNode(t *testing.T) {
 		g.send(t, "GET", "/api/items", newKey(), "").wants(t, 504)
 	})
 }
+
+// Caddy runs a route block before respond, so a block that forwarded the request would skip this rule.
+func TestCaddyKeepsTheSitesOwnRules(t *testing.T) {
+	t.Parallel()
+	inBothVersions(t, withFilesIn(t, "forward-auth", caddy), func(t *testing.T, p *program) {
+		s := before("", startNode(t).HTTPAddr(), startAPI(t).at)
+		s.edits = []edit{{"\troute {", "\trespond /api/internal/* 403\n\troute {"}}
+		p.start(t, s).send(t, "GET", "/api/internal/", newKey(), "").wants(t, 403)
+	})
+}
