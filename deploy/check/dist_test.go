@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
@@ -38,6 +39,9 @@ func shell(t *testing.T, dir, script string, env ...string) string {
 // writeProgram writes an executable script to path.
 func writeProgram(t *testing.T, path, script string) {
 	t.Helper()
+	// A process that another test starts now would inherit the open file, and the script couldn't run.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	if err := os.WriteFile(path, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}

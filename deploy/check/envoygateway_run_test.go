@@ -18,6 +18,7 @@ import (
 // Processes with the command, variables, files and probes of the gateway's Deployment become a healthy cluster, as the page's
 // command shows, and end well.
 func TestEnvoyGatewayPodsAreACluster(t *testing.T) {
+	t.Parallel()
 	d, c := gatewayDeployment(t)
 	set := &apps.StatefulSet{Spec: apps.StatefulSetSpec{Replicas: d.Spec.Replicas, Template: d.Spec.Template}}
 	w := &world{t: t, net: 49, set: set, container: c, dir: t.TempDir(), pki: newPKI(t)}

@@ -140,6 +140,7 @@ func (e helmExample) files(t *testing.T, all []object, volume core.Volume) map[s
 }
 
 func TestHelmExample(t *testing.T) {
+	t.Parallel()
 	example := installHelmExample(t)
 	all := objectsWith(t, example.values)
 	set, node := nodes(t, all)
@@ -212,6 +213,7 @@ func (e systemdExample) setUp(i int, step, firstLine string) {
 }
 
 func TestSystemdExample(t *testing.T) {
+	t.Parallel()
 	e := systemdExample{&world{t: t, net: 51, container: &core.Container{}}, t.TempDir()}
 	blocks := steps(t, "## With systemd")
 	if len(blocks) != 6 {

@@ -16,6 +16,7 @@ import (
 type machine struct {
 	t              *testing.T
 	name, ip, root string
+	subnet         int
 }
 
 // systemctl follows the node's unit. A start succeeds once the node has opened its ports, and fails if the
@@ -52,10 +53,11 @@ DPkg::Options { "--root=$PWD"; "--log=/dev/null"; "--force-script-chrootless,not
 END
 `
 
-// newMachine returns a machine with the packages of the folder dist in its bin/dist.
-func newMachine(t *testing.T, number int, dist string) *machine {
+// newMachine returns a machine with the packages of the folder dist in its bin/dist. Its
+// address is 127.0.subnet.number, so each test needs its own subnet.
+func newMachine(t *testing.T, subnet, number int, dist string) *machine {
 	t.Helper()
-	m := &machine{t, fmt.Sprint("node-", number), fmt.Sprint("127.0.52.", number), t.TempDir()}
+	m := &machine{t, fmt.Sprint("node-", number), fmt.Sprintf("127.0.%d.%d", subnet, number), t.TempDir(), subnet}
 	shell(t, m.root, emptySystem+`mkdir bin; cp -r "$DIST" bin/dist`, "DIST="+dist)
 	writeProgram(t, filepath.Join(m.root, "path/systemctl"), systemctl)
 	writeProgram(t, filepath.Join(m.root, "path/sudo"), "#!/bin/sh\nexec \"$@\"\n")
@@ -103,7 +105,7 @@ SLUICE_NAME=%[1]s
 SLUICE_POLICY=/etc/sluice/policy.yaml
 SLUICE_KEY_FILE=/etc/sluice/cluster.key
 SLUICE_DATA_DIR=/var/lib/sluice
-SLUICE_JOIN=127.0.52.1:7946,127.0.52.2:7946,127.0.52.3:7946
+SLUICE_JOIN=127.0.%[3]d.1:7946,127.0.%[3]d.2:7946,127.0.%[3]d.3:7946
 SLUICE_BOOTSTRAP_AFTER=5s
 SLUICE_GRPC=%[2]s:7070
 SLUICE_PEER=%[2]s:7071
@@ -113,7 +115,7 @@ END
 echo 0123456789abcdef0123456789abcdef >/etc/sluice/cluster.key
 echo 'tiers: {free: {windows: [{limit: 1000, per: calendar_month}]}}' >/etc/sluice/policy.yaml
 echo 'limiter: [%[2]s:7070]' >/etc/sluice-gateway/gateway.yaml
-rm /etc/sluice-gateway/policy.yaml`, m.name, m.ip))
+rm /etc/sluice-gateway/policy.yaml`, m.name, m.ip, m.subnet))
 }
 
 // awaitHealthy returns the first status of a healthy cluster with that many nodes.

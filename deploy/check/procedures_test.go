@@ -18,11 +18,10 @@ export DPKG_DEB_COMPRESSOR_LEVEL=0
 arch=$(dpkg --print-architecture) base=$(sed -n 's/^BASE ?= //p' Makefile)
 pack() { printf '#!/bin/sh\nexec %s "$@"\n' "$2" >"$TMP/sluice"; "$1/deploy/debian/build" "$TMP/sluice" "$arch" "$TMP/dist"; }
 mkdir "$TMP/dist"
-deploy/check/oldsource "$base" "$TMP/source"
-go build -C "$TMP/source" -pgo=off -o "$TMP/old" ./cmd/sluice
+make bin/tools/sluice-base >&2
 git clone --quiet --shared --no-checkout . "$TMP/clone"
 git -C "$TMP/clone" checkout --quiet "$base"
-pack "$TMP/clone" "$TMP/old"
+pack "$TMP/clone" "$PWD/bin/tools/sluice-base"
 pack . "$BINARY"
 dpkg-deb --raw-extract "$TMP/dist/sluice_$(cat cmd/sluice/VERSION)_$arch.deb" "$TMP/broken"
 sed -i 's/^Version: .*/Version: 1:9.9.9/' "$TMP/broken/DEBIAN/control"
@@ -38,6 +37,8 @@ func withVersion(t *testing.T, heading, version string) string {
 }
 
 func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
+	t.Parallel()
+	const subnet = 60
 	tmp := t.TempDir()
 	previous, current, _ := strings.Cut(strings.TrimSpace(shell(t, "../..", buildPackages, "TMP="+tmp, "BINARY="+binary)), "\n")
 	upgrade := func(version string) string { return withVersion(t, "### Upgrade with systemd", version) }
@@ -46,7 +47,7 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 
 	var all machines
 	for number := 1; number <= 3; number++ {
-		m := newMachine(t, number, filepath.Join(tmp, "dist"))
+		m := newMachine(t, subnet, number, filepath.Join(tmp, "dist"))
 		m.run("apt install --yes ./bin/dist/sluice_" + previous + "_*.deb")
 		m.configure()
 		all = append(all, m)
@@ -107,7 +108,7 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 	last.run("cd /etc/sluice && md5sum --check <<END\n" + before + "END")
 
 	// A machine that began with today's package has files that the last release's package doesn't know of.
-	fresh := newMachine(t, 4, filepath.Join(tmp, "dist"))
+	fresh := newMachine(t, subnet, 4, filepath.Join(tmp, "dist"))
 	fresh.run("apt install --yes ./bin/dist/sluice_" + current + "_*.deb")
 	fresh.configure()
 	fresh.run(rollback)
@@ -119,10 +120,10 @@ const manualsBackup = "/backup/sluice-20260301T020000Z"
 
 // backedUpMachines returns a stopped cluster whose customers had each used 3 at the backup, and 8 at the end.
 // The backup was made while the nodes were running.
-func backedUpMachines(t *testing.T) (all machines) {
+func backedUpMachines(t *testing.T, subnet int) (all machines) {
 	t.Helper()
 	for number := 1; number <= 3; number++ {
-		m := newMachine(t, number, t.TempDir())
+		m := newMachine(t, subnet, number, t.TempDir())
 		m.run("mkdir -p usr/bin etc/sluice etc/sluice-gateway && touch etc/sluice-gateway/policy.yaml")
 		m.run("ln -s " + binary + " usr/bin/sluice")
 		m.configure()
@@ -148,7 +149,8 @@ func (all machines) awaitWritten() {
 }
 
 func TestRestoreWithSystemd(t *testing.T) {
-	all := backedUpMachines(t)
+	t.Parallel()
+	all := backedUpMachines(t, 61)
 	first, restore := all[0], commandsUnder(t, persistencePage, "### Restore a backup")[0]
 	const counts = "cd /var/lib/sluice && md5sum *.counts"
 	before := first.run(counts)
@@ -185,7 +187,8 @@ func TestRestoreWithSystemd(t *testing.T) {
 }
 
 func TestRestoreOntoFewerNodes(t *testing.T) {
-	all := backedUpMachines(t)
+	t.Parallel()
+	all := backedUpMachines(t, 62)
 	first, restore := all[0], commandsUnder(t, persistencePage, "### Restore a backup")[0]
 
 	all[:2].run(restore)
@@ -216,7 +219,8 @@ esac
 `
 
 func TestRestoreVolumes(t *testing.T) {
-	all := backedUpMachines(t)
+	t.Parallel()
+	all := backedUpMachines(t, 63)
 	admin, volumes := all[0], t.TempDir()
 	writeProgram(t, filepath.Join(admin.root, "path/kubectl"), kubectlWithVolumes)
 	for _, m := range all {

@@ -23,8 +23,10 @@ import (
 // What the chart makes runs: as many processes as pods, on loopback, with the very arguments,
 // files and probes, become one cluster, and end in the time that they are given.
 func TestRenderedNodesAreACluster(t *testing.T) {
+	t.Parallel()
 	for net, sample := range []string{"default", "strict", "own"} {
 		t.Run(sample, func(t *testing.T) {
+			t.Parallel()
 			file := chart + "/ci/" + sample + "-values.yaml"
 			all := objects(t, file)
 			set, container := nodes(t, all)
@@ -205,9 +207,7 @@ func (w *world) probe(i int, p *core.Probe) {
 func (w *world) agree(commands string) {
 	w.t.Helper()
 	programs := w.t.TempDir()
-	if err := os.WriteFile(filepath.Join(programs, "kubectl"), []byte(kubectl), 0o700); err != nil {
-		w.t.Fatal(err)
-	}
+	writeProgram(w.t, filepath.Join(programs, "kubectl"), kubectl)
 	deadline := time.Now().Add(30 * time.Second)
 	for {
 		cmd := exec.Command("sh", "-c", commands)
