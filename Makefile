@@ -1,7 +1,6 @@
 # This file has the settings that all targets share. The targets are in make/, one file for each
 # subject. `make help` prints the headings (##@) and the descriptions (##) of those files.
 GO    ?= go
-TOOL  := $(GO) tool -modfile=tools.mod
 FUZZ  ?= 30s
 ARGS  ?=
 # The module that tests the Go middleware in web frameworks.
@@ -22,23 +21,12 @@ QUICK_FLAGS := -pgo=off -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=
 	$(foreach prefix,$(UNOPTIMIZED),'-gcflags=$(prefix)/...=-N -l -dwarf=false') $(GOFLAGS)
 $(QUICK_TARGETS): export GOFLAGS := $(QUICK_FLAGS)
 test-%: export GOFLAGS := $(QUICK_FLAGS)
-
-# $(call install,PACKAGES) installs packages of Debian, and starts no service. Targets that run side by side take turns.
-install = flock $(CURDIR)/Makefile sh -c 'apt-get update -qq && RUNLEVEL=1 apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends $(1)'
+bin/tools/%: export GOFLAGS := $(QUICK_FLAGS)
 
 # BASE is the latest release, 0.6.0. A program that follows its manual must keep working.
 BASE ?= 5c8858a6
 # EARLIER has the releases before BASE: 0.1.0 to 0.5.0. Their nodes can't join a cluster, but their data directories must open.
 EARLIER ?= 00633dd a6f9c3d4 df4ad5c7 02dab17f fe7ecd10
-
-# What a test of deploy/ needs from PyPI goes into an environment of its own.
-PYTHON = @python3 -c 'import sys; sys.exit(0 if sys.version_info >= (3, 15) else "python3 is too old: put Python 3.15 first in PATH")'
-bin/%/installed: deploy/%/requirements.txt
-	$(PYTHON)
-	python3 -m venv --clear $(@D) && $(@D)/bin/pip install -q --disable-pip-version-check -r $< && touch $@
-
-# Chromium shows the page of a node; tmux, for the pictures, what a command writes to a terminal.
-CHROMIUM = command -v chromium >/dev/null && command -v tmux >/dev/null || $(call install,chromium tmux fonts-dejavu-core)
 
 .DEFAULT_GOAL := help
 
@@ -47,4 +35,4 @@ help:
 	@awk -F ':.*## ' '/^##@/ {printf "%s%s\n", gap, substr($$0, 5); gap = "\n"} \
 		/^[a-z-]+:.*## / {printf "  make %-23s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-include $(patsubst %,make/%.mk,build test cluster clients deploy generate release bench)
+include $(patsubst %,make/%.mk,tools build test cluster clients deploy generate release bench)

@@ -3,12 +3,12 @@ version: v2
 inputs:
   - directory: proto
 plugins:
-  - local: [go, tool, -modfile=tools.mod, protoc-gen-doc]
+  - local: bin/tools/protoc-gen-doc
     out: docs/reference
     strategy: all
     types: [sluice.v1]
     opt: proto/reference.md.tmpl,grpc.md
-  - local: [go, tool, -modfile=tools.mod, protoc-gen-doc]
+  - local: bin/tools/protoc-gen-doc
     out: docs/reference
     strategy: all
     types: [sluice.admin.v1]

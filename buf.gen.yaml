@@ -4,14 +4,14 @@ inputs:
     exclude_paths:
       - proto/google
 plugins:
-  - local: [go, tool, -modfile=tools.mod, protoc-gen-go]
+  - local: bin/tools/protoc-gen-go
     out: .
     opt: module=github.com/overten/sluice
-  - local: [go, tool, -modfile=tools.mod, protoc-gen-go-grpc]
+  - local: bin/tools/protoc-gen-go-grpc
     out: .
     opt: module=github.com/overten/sluice
   # Encoding and decoding without reflection, for the packages whose messages are on the way of each call.
-  - local: [go, tool, -modfile=tools.mod, protoc-gen-go-vtproto]
+  - local: bin/tools/protoc-gen-go-vtproto
     out: .
     types:
       - sluice.envoy.v1

@@ -36,7 +36,7 @@ bench-clients: ## Compare the Python and Node.js clients with Redis libraries
 	command -v redis-server >/dev/null || $(call install,redis-server)
 	set -e; TEST_DIR=$$(mktemp -d); export TEST_DIR; trap 'rm -rf "$$TEST_DIR"' EXIT; \
 		$(MAKE) test-client-python test-client-typescript ARGS=--prepare; \
-		"$$TEST_DIR/python/venv/bin/pip" install -q --disable-pip-version-check redis==8.2.1; \
+		"$$TEST_DIR/python/venv/bin/python" -m pip install -q --disable-pip-version-check redis==8.2.1; \
 		npm install --silent --no-audit --no-fund --prefix "$$TEST_DIR/typescript" ioredis@6.2.0 rate-limiter-flexible@11.10.0; \
 		cd bench && $(GO) run ./cmd/clients -clients "$$TEST_DIR" $(ARGS)
 

@@ -21,7 +21,7 @@ test-client-typescript: bin/clients/sluice ## Lint and test the Node.js client
 test-hosts: bin/clients/sluice ## Run the clients inside Gunicorn, uWSGI and node:cluster
 	set -e; if [ -z "$$TEST_DIR" ]; then TEST_DIR=$$(mktemp -d); export TEST_DIR; trap 'rm -rf "$$TEST_DIR"' EXIT; fi; \
 		$(MAKE) --assume-old=bin/clients/sluice test-client-python test-client-typescript ARGS=--prepare; \
-		SLUICE_BINARY=$(CURDIR)/$< "$$TEST_DIR/python/venv/bin/pytest" -p no:cacheprovider clients/hosts $(ARGS)
+		SLUICE_BINARY=$(CURDIR)/$< "$$TEST_DIR/python/venv/bin/python" -P -m pytest -p no:cacheprovider clients/hosts $(ARGS)
 
 test-all-hosts: ## Run the clients in every host, including job queues and Next.js
 	command -v redis-server >/dev/null || $(call install,redis-server)
@@ -29,5 +29,5 @@ test-all-hosts: ## Run the clients in every host, including job queues and Next.
 
 # Call sluice gateway with OpenAI's and Anthropic's clients, which it installs, before a fake model server.
 .PHONY: test-ai
-test-ai: bin/ai/installed bin/clients/sluice ## Call sluice gateway with OpenAI's and Anthropic's clients
+test-ai: bin/ai bin/clients/sluice ## Call sluice gateway with OpenAI's and Anthropic's clients
 	SLUICE_BINARY=$(CURDIR)/bin/clients/sluice deploy/ai/test $(ARGS)

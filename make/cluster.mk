@@ -23,8 +23,8 @@ chaos: bin/clients/sluice ## Add, remove, kill and pause real nodes under load (
 	cd bench && $(GO) run ./cmd/siege chaos -binary $(CURDIR)/$< $(ARGS)
 
 .PHONY: rehearse
-rehearse: bin/clients/sluice ## Upgrade, scale and evict real nodes under load (ARGS=-short takes a minute)
-	cd bench && $(GO) run ./cmd/siege rehearse -binary $(CURDIR)/$< -from $(BASE) $(ARGS)
+rehearse: bin/clients/sluice bin/tools/sluice-base ## Upgrade, scale and evict real nodes under load (ARGS=-short takes a minute)
+	cd bench && $(GO) run ./cmd/siege rehearse -binary $(CURDIR)/$< -previous $(CURDIR)/bin/tools/sluice-base $(ARGS)
 
 .PHONY: compatible
 compatible: ## Check backward compatibility with all releases
@@ -37,5 +37,5 @@ compatible-list: ## Record what the release BASE offers, for make compatible
 	cd deploy/check && $(GO) run ./compatible -record $(BASE)
 
 .PHONY: breaking
-breaking: ## Check that the protos are compatible with those of BASE
-	$(TOOL) buf breaking --against ".git#ref=$$(git rev-parse $(BASE))"
+breaking: bin/tools/buf ## Check that the protos are compatible with those of BASE
+	$< breaking --against ".git#ref=$$(git rev-parse $(BASE))"

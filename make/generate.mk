@@ -1,8 +1,8 @@
 ##@ Generate files
 
 .PHONY: proto
-proto: ## Generate Go code from the protos
-	$(TOOL) buf generate
+proto: $(addprefix bin/tools/,buf protoc-gen-go protoc-gen-go-grpc protoc-gen-go-vtproto) ## Generate Go code from the protos
+	bin/tools/buf generate
 	$(GO) run ./proto/internal/reasons
 
 .PHONY: proto-clients
@@ -14,14 +14,14 @@ proto-client-python:
 	clients/python/generate
 
 .PHONY: reference
-reference: ## Generate docs/reference from the protos, the commands' help, the metrics and the problem codes
-	$(TOOL) buf generate --template buf.gen.reference.yaml
+reference: bin/tools/buf bin/tools/protoc-gen-doc ## Generate docs/reference from the protos, the commands' help, the metrics and the problem codes
+	bin/tools/buf generate --template buf.gen.reference.yaml
 	$(GO) test -vet=off ./cmd/sluice ./docs/check ./cluster/diagnosis -run '^Test(Command|Metric|Problem)Reference$$' -update-reference
 
 # Who applies them has no Helm, which their labels must not name.
 .PHONY: manifests
-manifests: ## Render the Helm chart with its default values to deploy/manifests
-	@$(CHECK) $(GO) tool helm template sluice --namespace sluice $(HELM_ARGS) > ../manifests/sluice.yaml.new
+manifests: bin/tools/helm ## Render the Helm chart with its default values to deploy/manifests
+	@$(CHECK) ../../bin/tools/helm template sluice --namespace sluice $(HELM_ARGS) > ../manifests/sluice.yaml.new
 	@cd deploy/manifests && { echo '# Generated from deploy/chart. To change this file, edit the chart and run make manifests.'; \
 		sed -e '/helm.sh\/chart:/d' -e '/managed-by:/d' -e '/^# Source:/d' sluice.yaml.new; } > sluice.yaml && rm sluice.yaml.new
 

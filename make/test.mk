@@ -26,11 +26,11 @@ check: lint race stale test-bench test-routers test-python ## Run the linters, t
 check-release: vuln build test-all-hosts test-deploy test-docker test-browser compare-ratelimit ## Run the pre-release checks that CI doesn't run
 
 .PHONY: lint
-lint: ## Lint the Go code and the protos
-	$(TOOL) golangci-lint run --build-tags gateways,databases,docker ./...
-	cd $(ROUTERS) && $$($(GO) -C $(CURDIR) tool -modfile=tools.mod -n golangci-lint) run ./...
+lint: bin/tools/golangci-lint bin/tools/buf ## Lint the Go code and the protos
+	bin/tools/golangci-lint run --build-tags gateways,databases,docker ./...
+	cd $(ROUTERS) && $(CURDIR)/bin/tools/golangci-lint run ./...
 	cd bench && $(GO) vet ./...
-	$(TOOL) buf lint
+	bin/tools/buf lint
 
 # The detector finds nothing in what one goroutine does alone: the machine of cluster/ownership, and each simulation of
 # cluster/sim. Tests of other packages run the same code in many goroutines.
@@ -69,8 +69,8 @@ platforms: ## Type-check for 32-bit Linux, arm, macOS and Windows
 	cd deploy/check && $(GO) run ./platforms
 
 .PHONY: vuln
-vuln: ## Look for known vulnerabilities in the libraries and in Go (needs the network)
-	$(TOOL) govulncheck ./...
+vuln: bin/tools/govulncheck ## Look for known vulnerabilities in the libraries and in Go (needs the network)
+	bin/tools/govulncheck ./...
 
 .PHONY: test-browser
 test-browser: ## Open a node's status page in Chromium

@@ -33,7 +33,7 @@ func newGuide(t *testing.T) *guide {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range []string{"bin/clients/sluice", "bin/lookup/installed"} {
+	for _, file := range []string{"bin/clients/sluice", "bin/lookup/bin/python"} {
 		if _, err := os.Stat(filepath.Join(root, file)); err != nil {
 			t.Fatalf("run make test-guide: %v", err)
 		}
