@@ -10,6 +10,7 @@ import (
 // Commands refuse addresses that cannot work when they start. The error names the flag and says what to write
 // instead. It shows no password.
 func TestAddressesAreChecked(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gateway.yaml")
 	if err := os.WriteFile(file, []byte("limiter: sluice\nfail: open\n"), 0o600); err != nil {
 		t.Fatal(err)

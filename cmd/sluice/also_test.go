@@ -11,6 +11,7 @@ import (
 )
 
 func TestInspectAndResetItemsAndLockouts(t *testing.T) {
+	t.Parallel()
 	c := startTwoNodesWith(t, `
 tiers:
   plan: {windows: [{limit: 3, per: 1h}], meters: {lockout: [{limit: 1, per: 1d}]}}
@@ -81,6 +82,7 @@ routes:
 }
 
 func TestInspectItemsOfListedAddressesAndBlockedCustomers(t *testing.T) {
+	t.Parallel()
 	c := startTwoNodesWith(t, `
 tiers:
   plan: {windows: [{limit: 3, per: 1h}]}

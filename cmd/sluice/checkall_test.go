@@ -20,6 +20,7 @@ organizations: {acme: {tier: company}}
 
 // A request counts for all keys that the command line names, or for none.
 func TestCheckSeveralKeys(t *testing.T) {
+	t.Parallel()
 	addr := startNode(t, sharedPolicy)
 	check := func(args ...string) (int, callcmd.AllJSON, string) {
 		code, out, stderr := command(t, "", append([]string{"check", "--addr", addr, "-o", "json"}, args...)...)

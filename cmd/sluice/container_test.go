@@ -51,7 +51,8 @@ func TestADeadPublishedPortIsNotBlamedOnTLS(t *testing.T) {
 		}
 	}()
 	for _, args := range [][]string{{"check", "--key=k", "--addr"}, {"status", "--admin"}} {
-		_, _, stderr := command(t, "", append(args, proxy.Addr().String())...)
+		// The command may keep trying until its timeout, which is a minute by default in tests.
+		_, _, stderr := command(t, "", append(args, proxy.Addr().String(), "--timeout=5s")...)
 		clitest.WantAll(t, stderr, "published port", "0.0.0.0")
 		if strings.Contains(stderr, "TLS") {
 			t.Errorf("%s: %s", args[0], stderr)

@@ -10,6 +10,7 @@ import (
 
 // A core dump would have API keys. Services turn them off, and their use of memory can still be read.
 func TestServicesWriteNoCoreDump(t *testing.T) {
+	t.Parallel()
 	for name, args := range services(t) {
 		t.Run(name, func(t *testing.T) {
 			cmd := process(t)

@@ -38,6 +38,7 @@ func greetingOf(t *testing.T, admin string, args ...string) string {
 
 // With all its ports taken the demo says what to type, and then the commands that it prints work.
 func TestCommandsBesideTheDemo(t *testing.T) {
+	t.Parallel()
 	taken := clitest.TakenAddress(t)
 	_, _, stderr := command(t, "", "demo", "--listen", taken, "--grpc", taken, "--admin", taken)
 	_, instead, _ := strings.Cut(stderr, "to use free ports, run: sluice ")
@@ -62,6 +63,7 @@ func TestCommandsBesideTheDemo(t *testing.T) {
 }
 
 func TestTheDemoHasThePortsThatCommandsAsk(t *testing.T) {
+	t.Parallel()
 	root := newRoot()
 	byDefault := func(name, flag string) string {
 		cmd, _, _ := root.Find([]string{name})

@@ -11,6 +11,7 @@ import (
 )
 
 func TestClusterDemoLeavesNoOrphansWhenKilled(t *testing.T) {
+	t.Parallel()
 	d := startClusterDemo(t)
 	for _, node := range d.nodes {
 		p, _ := os.FindProcess(node.PID)

@@ -131,6 +131,7 @@ func awaitReplicated(t *testing.T, nodes democluster.Nodes) {
 
 // The test follows the printed instructions. Each of the variables would break a node.
 func TestClusterDemoKeepsCountsWhenTheLeaderIsKilled(t *testing.T) {
+	t.Parallel()
 	d := startClusterDemo(t, "SLUICE_MIN_MEMBERS=5", "SLUICE_KEY_FILE=missing")
 	var status admincmd.StatusJSON
 	if d.step(5, &status); !status.Healthy || len(status.Members) != 3 {
@@ -166,6 +167,7 @@ func TestClusterDemoKeepsCountsWhenTheLeaderIsKilled(t *testing.T) {
 }
 
 func TestClusterDemoStopsWithItsTerminal(t *testing.T) {
+	t.Parallel()
 	d := startClusterDemo(t)
 	d.stop(syscall.SIGHUP)
 	if strings.Contains(d.output.String(), "exited") {
@@ -240,6 +242,7 @@ func TestClusterDemoStopsAllNodesIfInterruptedAtStart(t *testing.T) {
 }
 
 func TestClusterDemoRejectsAddresses(t *testing.T) {
+	t.Parallel()
 	for flag, want := range map[string]string{
 		"--grpc=0.0.0.0:0":                  "--grpc: with --cluster, this must be an address on 127.0.0.1",
 		"--admin=":                          "--admin: with --cluster, this must be an address on 127.0.0.1",

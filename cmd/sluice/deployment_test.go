@@ -69,6 +69,7 @@ func (d *deployment) during(n int, passed []atomic.Int32, change func()) {
 // Three replicas let exactly 100 of a limit of 100 pass, while the rules change, the gateway is away, and each is replaced by a new one that
 // starts first. There are enough users for each replica to hold some.
 func TestReplicasOfRatelimitCountTogether(t *testing.T) {
+	t.Parallel()
 	g := startFakeGateway(t, pkitest.New(t, "gateway"))
 	g.serve(map[string]uint32{"user": 100, "other": 1})
 	key := pkitest.Write(t, filepath.Join(t.TempDir(), "key"), []byte("a secret for "+g.addr))

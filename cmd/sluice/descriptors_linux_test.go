@@ -10,6 +10,7 @@ import (
 
 // If clients take all file descriptors, others have to wait, and the gateway logs a warning from time to time.
 func TestGatewayWithoutDescriptorsWarns(t *testing.T) {
+	t.Parallel()
 	cmd := process(t)
 	cmd.Path = "/bin/sh"
 	cmd.Args = []string{"sh", "-c", `ulimit -n 50; exec "$0" "$@"`, os.Args[0]}

@@ -47,6 +47,7 @@ func requireWarmUp(t *testing.T, out string, earliest, latest time.Time) {
 
 // The second node gets its partitions from the first, so some of these keys have moved.
 func TestANewClusterIsWarmingUp(t *testing.T) {
+	t.Parallel()
 	began := time.Now()
 	c := startTwoNodesWith(t, warmUpPolicy)
 	lasts := func(d time.Duration, args ...string) {
@@ -76,6 +77,7 @@ func TestANewClusterIsWarmingUp(t *testing.T) {
 }
 
 func TestAFullTableIsNoWarmUp(t *testing.T) {
+	t.Parallel()
 	p, err := policy.Parse([]byte(warmUpPolicy))
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 // Each command checks the files of all its flags for certificates, keys and tokens before it opens a port or connects.
 func TestCommandsNameTheFlagOfAFile(t *testing.T) {
+	t.Parallel()
 	wrong := filepath.Join(clitest.UserFiles(t), "policy.yaml")
 	node := []string{"serve", "--name=a", "--max-keys=1000", "--grpc=127.0.0.1:0", "--http=127.0.0.1:0", "--peer=127.0.0.1:0", "--gossip=127.0.0.1:0", "--admin=127.0.0.1:0"}
 	gateway := []string{"gateway", "--upstream=http://127.0.0.1:1", "--listen=127.0.0.1:0", "--admin=127.0.0.1:0"}

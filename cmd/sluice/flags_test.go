@@ -22,6 +22,7 @@ func eachFlag(cmd *cobra.Command, f func(*cobra.Command, *pflag.Flag)) {
 
 // White space, empty entries and line breaks do not matter in any list, on the command line or in the environment.
 func TestListsAreReadAlike(t *testing.T) {
+	t.Parallel()
 	lists := 0
 	eachFlag(newRoot(), func(cmd *cobra.Command, flag *pflag.Flag) {
 		list, ok := flag.Value.(pflag.SliceValue)
@@ -45,6 +46,7 @@ func TestListsAreReadAlike(t *testing.T) {
 
 // A list that was given without an entry is refused: it would allow all callers, or let a node start alone.
 func TestAListThatNamesNothing(t *testing.T) {
+	t.Parallel()
 	for _, flag := range []string{"--join= , ", "--grpc-allow=", "--peer-allow=,"} {
 		name, _, _ := strings.Cut(flag, "=")
 		if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0", "--log-level", "none", flag); code != cli.ExitFailed || !strings.Contains(stderr, name+": the list is empty") {
@@ -128,6 +130,7 @@ func TestErrorsNameTheVariableOfAFlag(t *testing.T) {
 
 // A service warns of a misspelled variable, but not of those that Kubernetes sets for a Service with the name sluice.
 func TestUnknownVariables(t *testing.T) {
+	t.Parallel()
 	got := cli.UnknownVariables(newRoot(), []string{
 		"SLUICE_MAXKEYS=5", "SLUICE_GRPC_TLS_CERT=x", "SLUICE_MAX_KEYS=5", "SLUICE_ADDR=a:7070", "SLUICE_LEASE_ID=x", "HOME=/", "SLUICE=x",
 		"SLUICE_SERVICE_HOST=10.0.0.1", "SLUICE_SERVICE_PORT=7070", "SLUICE_SERVICE_PORT_GRPC=7070", "SLUICE_PORT=tcp://10.0.0.1:7070",
@@ -140,6 +143,7 @@ func TestUnknownVariables(t *testing.T) {
 
 // Some commands ask a node's port for gateways, others that for operators.
 func TestTheOtherFlagForANode(t *testing.T) {
+	t.Parallel()
 	for want, args := range map[string][]string{
 		"unknown flag: --addr: this command has --admin, by default 127.0.0.1:7090": {"status", "--addr", "127.0.0.1:7070"},
 		"unknown flag: --admin: this command has --addr, by default 127.0.0.1:7070": {"check", "--admin", "127.0.0.1:7090"},
@@ -152,6 +156,7 @@ func TestTheOtherFlagForANode(t *testing.T) {
 
 // Whoever leaves out a flag, or gives that of another command, reads what to write instead. The argument is not repeated, as it may be a key.
 func TestArgumentsInPlaceOfFlags(t *testing.T) {
+	t.Parallel()
 	for want, args := range map[string][]string{
 		"check takes only flags, as in: sluice check --key sk_live_abc":               {"check", "sk_live_secret"},
 		"status takes only flags, as in: sluice status --admin 10.0.0.2:7090 -o json": {"status", "sk_live_secret"},
@@ -170,6 +175,7 @@ func TestArgumentsInPlaceOfFlags(t *testing.T) {
 
 // Scripts pad numbers with zeros, which does not make them octal. A prefix that names a base still counts.
 func TestLeadingZerosDoNotCount(t *testing.T) {
+	t.Parallel()
 	numbers := 0
 	for _, root := range []*cobra.Command{newRoot(), servecmd.NewRatelimit("")} {
 		eachFlag(root, func(cmd *cobra.Command, flag *pflag.Flag) {

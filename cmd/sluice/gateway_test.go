@@ -66,6 +66,7 @@ func get(t *testing.T, c *http.Client, url string, token string) (int, string) {
 
 // On the port for operators probes need no token, but metrics do. Clients use TLS.
 func TestGatewayPorts(t *testing.T) {
+	t.Parallel()
 	const token = "a token of operators"
 	ca := pkitest.New(t, "ca")
 	pair := ca.Issue("127.0.0.1")
@@ -137,6 +138,7 @@ func TestGatewayPorts(t *testing.T) {
 }
 
 func TestGatewayWritesTheAccessLogToStandardOutput(t *testing.T) {
+	t.Parallel()
 	cmd := process(t, "gateway", "--upstream", "http://"+clitest.TakenAddress(t), "--listen", cli.AnyPort, "--access-log", "-")
 	stdout, err1 := cmd.StdoutPipe()
 	stderr, err2 := cmd.StderrPipe()
@@ -152,6 +154,7 @@ func TestGatewayWritesTheAccessLogToStandardOutput(t *testing.T) {
 }
 
 func TestGatewayRefusesFlags(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -174,6 +177,7 @@ func TestGatewayRefusesFlags(t *testing.T) {
 
 // What the standard library logs appears in the gateway's log, without data from the upstream.
 func TestGatewayLogsForTheStandardLibrary(t *testing.T) {
+	t.Parallel()
 	const secret = "sk_live_of_a_customer"
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
@@ -216,6 +220,7 @@ func TestGatewayLogsForTheStandardLibrary(t *testing.T) {
 }
 
 func TestGatewayStartsWithAnEmptyFileAndWarns(t *testing.T) {
+	t.Parallel()
 	config := filepath.Join(t.TempDir(), "gateway.yaml")
 	if err := os.WriteFile(config, nil, 0o600); err != nil {
 		t.Fatal(err)

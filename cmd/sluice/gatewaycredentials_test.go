@@ -17,6 +17,7 @@ import (
 )
 
 func TestStatusShowsAGatewayWithBadCredentials(t *testing.T) {
+	t.Parallel()
 	c := startTwoNodes(t)
 	dir := t.TempDir()
 	config := pkitest.Write(t, filepath.Join(dir, "gateway.yaml"), []byte("limiter: '"+c.addr+"'"))

@@ -25,6 +25,7 @@ import (
 
 // A gateway that no node answers logs that it is ready, then warns, and serves by its fail policy.
 func TestGatewayWarnsWithoutANode(t *testing.T) {
+	t.Parallel()
 	api := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer api.Close()
 	dir := t.TempDir()
@@ -78,6 +79,7 @@ func TestGatewayWarnsWithoutANode(t *testing.T) {
 
 // The gateway rejects the customer without calling a node, and the nodes have no trouble of their own.
 func TestStatusShowsAGatewayWhoseLookupsFail(t *testing.T) {
+	t.Parallel()
 	c := startTwoNodes(t)
 	app := httptest.NewServer(http.HandlerFunc(lookuptest.Fail))
 	defer app.Close()

@@ -106,6 +106,7 @@ func openTerminal() (ours, theirs *os.File, err error) {
 }
 
 func TestSignalsEndAllOfAJob(t *testing.T) {
+	t.Parallel()
 	d := startDemo(t)
 	for _, terminal := range []bool{false, true} {
 		for s, script := range map[syscall.Signal]string{
@@ -133,6 +134,7 @@ func TestSignalsEndAllOfAJob(t *testing.T) {
 
 // The slot stays for a program in the background, but neither for its zombie nor for a daemon.
 func TestTheSlotStaysForProgramsInTheBackground(t *testing.T) {
+	t.Parallel()
 	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}]}}\ncall_limits: {}\n")
 	for _, terminal := range []bool{false, true} {
 		acquire := []string{"acquire", "--addr", addr, "--timeout", clitest.Patience, "--key", "k", "--limit", "60/1m", "--runs", "1", "--", "sh", "-c"}
@@ -158,6 +160,7 @@ func TestTheSlotStaysForProgramsInTheBackground(t *testing.T) {
 }
 
 func TestALostLeaseEndsAllOfAJob(t *testing.T) {
+	t.Parallel()
 	d := startDemo(t)
 	cmd := process(t, "acquire", "--addr", d.node, "--timeout", clitest.Patience, "--key", "sk_live_demo_pro", "--ttl", "3s", "--kill-on-loss", "--",
 		"sh", "-c", `echo "lease $SLUICE_LEASE_ID"; `+worker+"; echo done")
@@ -176,6 +179,7 @@ func TestALostLeaseEndsAllOfAJob(t *testing.T) {
 }
 
 func TestAProgramThatIgnoresTheSignalIsKilled(t *testing.T) {
+	t.Parallel()
 	cmd := exec.Command("sh", "-c", "(trap '' TERM; "+worker+"); echo done")
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -199,6 +203,7 @@ func TestAProgramThatIgnoresTheSignalIsKilled(t *testing.T) {
 
 // In a shell with job control a job reads the terminal, also beside the rest of a pipeline, and follows Ctrl-Z and Ctrl-C.
 func TestAJobAtATerminal(t *testing.T) {
+	t.Parallel()
 	d := startDemo(t)
 	script := filepath.Join(t.TempDir(), "session.sh")
 	if err := os.WriteFile(script, []byte(`set -m
@@ -235,6 +240,7 @@ fg
 
 // What cannot be passed on, as timeout -s KILL sends it, reaches the job by itself.
 func TestAJobStopsAndDiesWithAcquire(t *testing.T) {
+	t.Parallel()
 	d := startDemo(t)
 	acquire := []string{"acquire", "--addr", d.node, "--timeout", clitest.Patience, "--key", "sk_live_demo_pro", "--", "sh", "-c"}
 	cmd := process(t, append(acquire, worker+"; echo done")...)
@@ -256,6 +262,7 @@ func TestAJobStopsAndDiesWithAcquire(t *testing.T) {
 
 // A child from before the job, such as the tee of >(tee log), is no part of it. Orphans of the job leave no zombies.
 func TestEarlierChildrenAndOrphans(t *testing.T) {
+	t.Parallel()
 	d := startDemo(t)
 	sluice := process(t, "acquire", "--addr", d.node, "--timeout", clitest.Patience, "--key", "sk_live_demo_pro", "--",
 		"sh", "-c", `(setsid sh -c 'echo "orphan $$"' &); exec sleep 600`)
@@ -273,6 +280,7 @@ func TestEarlierChildrenAndOrphans(t *testing.T) {
 
 // Bash goes on with a loop after Ctrl-C unless the program dies by the signal.
 func TestCtrlCEndsALoop(t *testing.T) {
+	t.Parallel()
 	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}], concurrent: 1}}\n")
 	acquire := []string{"acquire", "--addr", addr, "--timeout", clitest.Patience, "--key", "k", "--", "sh", "-c"}
 	for _, job := range []string{"exec " + worker, "trap '' INT; exec " + worker} {

@@ -9,6 +9,7 @@ import (
 
 // A period may end while this runs, so it looks at counts only in the bucket.
 func TestCommandsShowKindsAndZones(t *testing.T) {
+	t.Parallel()
 	c := startTwoNodesWith(t, `
 tiers:
   all:

@@ -113,6 +113,7 @@ func number(t *testing.T, res *http.Response, header string) int64 {
 // Ten requests of a free key pass, and the eleventh is denied with the time to wait. The headers and the body are as
 // the contract says.
 func TestDemoTenRequestsAndTheEleventh(t *testing.T) {
+	t.Parallel()
 	d := startDemo(t)
 	for want := int64(9); want >= 0; want-- {
 		res := d.get(t, http.MethodGet, "/verify", "sk_live_demo_free", "")
@@ -154,6 +155,7 @@ func TestDemoTenRequestsAndTheEleventh(t *testing.T) {
 
 // Of three runs of a free key at a time the third is denied; when one ends its slot is free.
 func TestDemoThirdRunIsDenied(t *testing.T) {
+	t.Parallel()
 	d := startDemo(t)
 	start := func() *http.Response {
 		return d.get(t, http.MethodPost, "/excel/generate", "sk_live_demo_free", `{"ms": 600000, "async": true}`)
@@ -180,6 +182,7 @@ func TestDemoThirdRunIsDenied(t *testing.T) {
 }
 
 func TestAcquireHoldsTheSlotWhileTheCommandRuns(t *testing.T) {
+	t.Parallel()
 	d := startDemo(t)
 	acquire := func(args ...string) (int, string, string) {
 		return command(t, "", append([]string{"acquire", "--addr", d.node, "--key", "sk_live_demo_pro"}, args...)...)
@@ -212,6 +215,7 @@ func TestAcquireHoldsTheSlotWhileTheCommandRuns(t *testing.T) {
 
 // A gateway that cannot start does not say that it is ready.
 func TestGatewayIsReadyOnceItIs(t *testing.T) {
+	t.Parallel()
 	code, _, stderr := command(t, "", "gateway", "--listen", "127.0.0.1:0")
 	if code != cli.ExitFailed || !strings.Contains(stderr, "upstream") || strings.Contains(stderr, "msg=ready") {
 		t.Errorf("without an upstream: %d %q", code, stderr)
@@ -219,6 +223,7 @@ func TestGatewayIsReadyOnceItIs(t *testing.T) {
 }
 
 func TestPolicyCheck(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)
@@ -269,6 +274,7 @@ func TestFlagsFromTheEnvironment(t *testing.T) {
 
 // Every command says what it is for, and shows an example.
 func TestHelp(t *testing.T) {
+	t.Parallel()
 	for _, cmd := range newRoot().Commands() {
 		code, out, _ := command(t, "", cmd.Name(), "--help")
 		if code != 0 || cmd.Short == "" || !cmd.HasSubCommands() && cmd.Name() != "help" && cmd.Name() != "completion" && !strings.Contains(out, "Examples:") {
@@ -278,6 +284,7 @@ func TestHelp(t *testing.T) {
 }
 
 func TestHelpFitsATerminal(t *testing.T) {
+	t.Parallel()
 	root := newRoot()
 	for _, cmd := range append(subcommands(root), root) {
 		_, help, _ := command(t, "", append(strings.Fields(cmd.CommandPath())[1:], "--help")...)
@@ -319,6 +326,7 @@ func TestCheckOfTheWrongPort(t *testing.T) {
 
 // Exit codes distinguish a denial from a failure.
 func TestCheckFails(t *testing.T) {
+	t.Parallel()
 	if code, _, stderr := command(t, "", "check", "--addr", "127.0.0.1:1", "--key", "k", "--timeout", "50ms"); code != cli.ExitFailed || stderr == "" {
 		t.Errorf("without a node: %d %q", code, stderr)
 	}

@@ -61,6 +61,7 @@ func (c *twoNodes) has(path, form string, texts ...string) {
 }
 
 func TestMeters(t *testing.T) {
+	t.Parallel()
 	cluster := startTwoNodesWith(t, metered)
 	run := func(name string, test func(c *twoNodes)) {
 		t.Run(name, func(t *testing.T) {

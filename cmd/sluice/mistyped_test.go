@@ -12,6 +12,7 @@ import (
 )
 
 func TestVersionFlag(t *testing.T) {
+	t.Parallel()
 	_, want, _ := command(t, "", "version")
 	for _, flag := range []string{"--version", "-v"} {
 		if code, out, stderr := command(t, "", flag); code != 0 || out != want || !strings.HasPrefix(out, "sluice ") {
@@ -21,6 +22,7 @@ func TestVersionFlag(t *testing.T) {
 }
 
 func TestTheNearestFlagIsNamed(t *testing.T) {
+	t.Parallel()
 	for line, want := range map[string]string{
 		"serve --port 1":          "unknown flag: --port: this command has --grpc, by default 127.0.0.1:7070, and --http, by default 127.0.0.1:7080",
 		"serve -p 1":              "unknown flag: -p: this command has --grpc,",
@@ -63,6 +65,7 @@ func TestTheNearestFlagIsNamed(t *testing.T) {
 }
 
 func TestEachFlagIsFoundWithOneDashOrAFurtherLetter(t *testing.T) {
+	t.Parallel()
 	eachFlag(newRoot(), func(cmd *cobra.Command, f *pflag.Flag) {
 		for _, typed := range []string{"-" + f.Name, "--" + f.Name + "x"} {
 			args := strings.Fields(cmd.CommandPath())[1:]
@@ -78,6 +81,7 @@ func TestEachFlagIsFoundWithOneDashOrAFurtherLetter(t *testing.T) {
 }
 
 func TestAKeyInAWrongPlaceIsNotRepeated(t *testing.T) {
+	t.Parallel()
 	check := "check --addr " + startNode(t, "tiers: {free: {windows: [{limit: 10}]}}\n")
 	anyKey := []string{"KEY", "--KEY", "help KEY", "completion bash KEY", "check -KEY", "check -kKEY", "check -key=KEY", "check ---key=KEY", "check --keyKEY",
 		"check --key:KEY", "check --kye=KEY", "check --cost KEY", "check --explain=KEY", "acquire --ttl KEY", "inspect KEY", "policy KEY"}
@@ -95,6 +99,7 @@ func TestAKeyInAWrongPlaceIsNotRepeated(t *testing.T) {
 }
 
 func TestEveryCommandRejectsAPastedKey(t *testing.T) {
+	t.Parallel()
 	const key = "sk_live_secret"
 	for _, line := range []string{
 		"policy hash", "policy check policy.yaml --key", "inspect --key", "reset --key", "usage set --used 0 --key",

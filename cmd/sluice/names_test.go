@@ -180,6 +180,7 @@ func TestCustomersByName(t *testing.T) {
 }
 
 func TestNamesAndHashesInTheWrongPlace(t *testing.T) {
+	t.Parallel()
 	c := startTwoNodes(t)
 	c.call(2, "check", "--key", "sk_mueller")
 	identity := c.identityOf("sk_mueller")
@@ -202,6 +203,7 @@ func TestNamesAndHashesInTheWrongPlace(t *testing.T) {
 
 // A key with a scope is another key, which the policy does not list.
 func TestAScopedKeyIsFoundByItsText(t *testing.T) {
+	t.Parallel()
 	c := startTwoNodes(t)
 	c.call(4, "check", "--key", "sk_mueller/search", "--tier", "small")
 	identity := c.identityOf("sk_mueller/search")
@@ -243,6 +245,7 @@ func (c *twoNodes) page(key string) string {
 }
 
 func TestAnImportedOrganizationThatThePolicyLacks(t *testing.T) {
+	t.Parallel()
 	c := startTwoNodesWith(t, "tiers: {pro: {windows: [{limit: 1000, per: calendar_month}]}}")
 	c.says(2, `no such organization`, "inspect", "--organization", "org_17")
 	c.says(0, `420`, "usage", "set", "--organization", "org_17", "--used", "420", "--tier", "pro", "--renews-on", "17")

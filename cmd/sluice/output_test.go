@@ -15,6 +15,7 @@ func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left
 
 // A script must not take an answer that was lost for one that is empty.
 func TestAnAnswerThatCannotBeWrittenIsAnError(t *testing.T) {
+	t.Parallel()
 	addr, admin := " --addr="+startNode(t, sharedPolicy), " --admin="+clitest.ThreeNodes().Serve(t)
 	for _, line := range []string{
 		"version", "policy check internal/demo/policy.yaml", "check --key=a" + addr, "check --key=a --organization=acme" + addr, "acquire --key=a" + addr,

@@ -11,6 +11,7 @@ import (
 
 // A command that cannot open a port names the flag, the cause and the remedy, for each of its ports.
 func TestTakenPorts(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

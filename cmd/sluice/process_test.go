@@ -80,6 +80,7 @@ func services(t *testing.T) map[string][]string {
 
 // A service keeps running when the reader of its log has gone, and still drains when it is stopped.
 func TestServicesOutliveTheReaderOfTheirLog(t *testing.T) {
+	t.Parallel()
 	for name, args := range services(t) {
 		cmd := process(t, args...)
 		start(t, cmd, "msg=ready").Close()
@@ -93,6 +94,7 @@ func TestServicesOutliveTheReaderOfTheirLog(t *testing.T) {
 // SIGHUP never ends a service without a drain, however often it comes. A demo ends in good order when its terminal is
 // closed.
 func TestHangupKillsNoService(t *testing.T) {
+	t.Parallel()
 	for name, args := range services(t) {
 		cmd := process(t, args...)
 		out := start(t, cmd, "msg=ready")
@@ -124,6 +126,7 @@ func signalTo(t *testing.T, cmd *exec.Cmd, s syscall.Signal) {
 // A reader that does not read the log keeps a node neither from answering nor from leaving its cluster. When the
 // reader continues, it gets all lines.
 func TestANodeGoesOnWhileNobodyReadsItsLog(t *testing.T) {
+	t.Parallel()
 	stderr, errWriter := io.Pipe()
 	root := newRoot()
 	root.SetOut(io.Discard)
@@ -161,6 +164,7 @@ func TestANodeGoesOnWhileNobodyReadsItsLog(t *testing.T) {
 
 // Commands connect to nodes directly, even if the environment names a proxy.
 func TestNodesAreNotAskedThroughAProxy(t *testing.T) {
+	t.Parallel()
 	proxy := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("the proxy was asked for %s", r.Host)
 	}))

@@ -14,6 +14,7 @@ import (
 
 // One replica with the environment of Envoy Gateway, from a start without rules to SIGTERM.
 func TestRatelimitBehindEnvoyGateway(t *testing.T) {
+	t.Parallel()
 	g := startFakeGateway(t, pkitest.New(t, "gateway"))
 	r := startReplica(t, g.proxy(), g.environment(), "-config_path", "/none")
 	r.await("is healthy without rules", r.healthy)
@@ -37,6 +38,7 @@ func TestRatelimitBehindEnvoyGateway(t *testing.T) {
 
 // As for the quotas of Envoy AI Gateway: plain text, and no start without rules.
 func TestRatelimitWaitsForItsRules(t *testing.T) {
+	t.Parallel()
 	g := startFakeGateway(t, nil)
 	r := startReplica(t, nil, append(g.environment(), "SHADOW_MODE=true"))
 	r.await("says that it has no rules", func() bool { return r.ask(gatewayDomain, "user", "ann") == "Unavailable" })
@@ -50,6 +52,7 @@ func TestRatelimitWaitsForItsRules(t *testing.T) {
 }
 
 func TestRatelimitWithFilesAndCertificatesOfCallers(t *testing.T) {
+	t.Parallel()
 	root, authority := t.TempDir(), pkitest.New(t, "mesh")
 	folder := filepath.Join(root, "ratelimit", "config")
 	if err := os.MkdirAll(folder, 0o700); err != nil {

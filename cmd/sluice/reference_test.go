@@ -138,6 +138,7 @@ func unindent(text string) string {
 }
 
 func TestHelpMarkdown(t *testing.T) {
+	t.Parallel()
 	got := helpMarkdown("Send <key> to *.test with sluice serve --max-keys:\n  a <b>\n    c\nSee docs/start.md or $SLUICE_GRPC:\n  - d\n    e")
 	want := "Send \\<key> to \\*.test with `sluice serve --max-keys`:\n\n```text\na <b>\n  c\n```\n\nSee [docs/start.md](../start.md) or `$SLUICE_GRPC`:\n\n- d\n  e"
 	if got != want {

@@ -62,6 +62,7 @@ func TestReserveAndRelease(t *testing.T) {
 
 // The key has a free slot, so only the name can keep the second command from running.
 func TestACommandNeverRunsUnderAnotherRunsLease(t *testing.T) {
+	t.Parallel()
 	addr := startNode(t, sharedPolicy)
 	for key, flags := range map[string][]string{"run": nil, "reservation": {"--reserve", "2"}} {
 		acquire := func(args ...string) (int, string, string) {
@@ -93,6 +94,7 @@ func TestACommandNeverRunsUnderAnotherRunsLease(t *testing.T) {
 
 // An error about a field of the request names the flag that has set it.
 func TestErrorsAboutLeasesNameTheirFlags(t *testing.T) {
+	t.Parallel()
 	addr := startNode(t, sharedPolicy)
 	for flag, value := range map[string]string{
 		"--ttl": "11m", "--request-cost": "1000000001", "--reserve": "1000000001", "--run": strings.Repeat("r", 300), "--task": strings.Repeat("t", 300),

@@ -10,6 +10,7 @@ import (
 )
 
 func TestRepeatedFlags(t *testing.T) {
+	t.Parallel()
 	for line, want := range map[string]string{
 		"gateway --upstream http://a --upstream http://b": "--upstream: is given more than once, but a gateway has one upstream",
 		"gateway --upstream http://a --upstream http://a": "",

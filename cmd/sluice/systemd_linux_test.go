@@ -101,6 +101,7 @@ func tempFile(t *testing.T, name, content string) string {
 }
 
 func TestStartDoesNotWaitForOtherNodes(t *testing.T) {
+	t.Parallel()
 	absent := listenOnLoopback(t)
 	node, systemd := nodeUnit.start(t, "--join", absent, "--min-members", "3", "--bootstrap-after", "1h")
 	expectReady(t, systemd, node)
@@ -118,6 +119,7 @@ func listenOnLoopback(t *testing.T) string {
 }
 
 func TestAFailedStartIsNotReportedAsStarted(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		unit        unit
 		flag, value string
@@ -290,6 +292,7 @@ func TestReloadWhenAnotherProcessHasTheSocket(t *testing.T) {
 }
 
 func TestReloadDoesNotSignalAMistypedProcess(t *testing.T) {
+	t.Parallel()
 	other := exec.CommandContext(t.Context(), "cat")
 	input, err := other.StdinPipe()
 	if err = errors.Join(err, other.Start()); err != nil {

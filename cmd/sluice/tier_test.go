@@ -37,6 +37,7 @@ func startNode(t *testing.T, file string) string {
 }
 
 func TestLimitsOnTheCommandLine(t *testing.T) {
+	t.Parallel()
 	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}]}}\ncall_limits: {limit: 100}\n")
 	check := func(args ...string) (int, callcmd.DecisionJSON, string) {
 		code, out, stderr := command(t, "", append([]string{"check", "--addr", addr, "--key", "k", "--explain", "-o", "json"}, args...)...)
@@ -68,6 +69,7 @@ func TestLimitsOnTheCommandLine(t *testing.T) {
 }
 
 func TestAcquireWithLimits(t *testing.T) {
+	t.Parallel()
 	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}]}}\ncall_limits: {}\n")
 	acquire := func(args ...string) (int, string) {
 		code, _, stderr := command(t, "", append(append([]string{"acquire", "--addr", addr, "--key", "k"}, args...), "--", "true")...)

@@ -11,6 +11,7 @@ import (
 
 // The program shows the version of the file VERSION, and all that has a version of its own has the same.
 func TestVersion(t *testing.T) {
+	t.Parallel()
 	code, out, _ := command(t, "", "version", "-o", "json")
 	var v versionJSON
 	if err := json.Unmarshal([]byte(out), &v); err != nil || code != 0 || !strings.HasPrefix(v.Go, "go") {
@@ -38,6 +39,7 @@ func TestVersion(t *testing.T) {
 
 // Operators can tell builds of one version apart, however they were made.
 func TestNodesReportTheirCommit(t *testing.T) {
+	t.Parallel()
 	const hash = "0123456789abcdef0123456789abcdef01234567"
 	checkout := func(modified string) []debug.BuildSetting {
 		return []debug.BuildSetting{{Key: "vcs.revision", Value: hash}, {Key: "vcs.modified", Value: modified}}

@@ -9,6 +9,7 @@ import (
 
 // A run holds a lease. The help has no third word for these.
 func TestHelpSpeaksOfRunsAndLeases(t *testing.T) {
+	t.Parallel()
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
 		if help := cmd.Short + cmd.Long + cmd.UsageString(); strings.Contains(strings.ToLower(help), "slot") {

@@ -69,6 +69,7 @@ func TestWrongPorts(t *testing.T) {
 
 // The exit code for a cluster that is unreachable differs from that for one that is not healthy.
 func TestStatusUnreachable(t *testing.T) {
+	t.Parallel()
 	code, out, stderr := command(t, "", "status", "--admin", "127.0.0.1:1")
 	if code != admincmd.ExitUnreachable || out != "" || !strings.Contains(stderr, "127.0.0.1:1 is unreachable") || !strings.Contains(stderr, "refused") {
 		t.Errorf("%d %q %q", code, out, stderr)
