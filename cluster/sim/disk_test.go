@@ -29,11 +29,13 @@ type disk struct {
 
 // storedState is what a disk has of one partition.
 type storedState struct {
-	at       position
-	written  int64  // the time of the last change, by the wall clock
-	life     int    // in which it was written
-	clock    clock  // of that life, by which the instants in bytes are
-	bytes    []byte // the encoded state; nil: the process surely writes the state again
+	at      position
+	written int64  // the time of the last change, by the wall clock
+	life    int    // in which it was written
+	clock   clock  // of that life, by which the instants in bytes are
+	bytes   []byte // the encoded state; nil: the process surely writes the state again
+	// encode returns the bytes. Most states are overwritten unread, so openDisk calls it only when a node starts.
+	encode   func() []byte
 	complete moment // all that was admitted until then is in it; never: it is of a copy that the holder had given up
 }
 
@@ -103,6 +105,12 @@ func (n *node) openDisk() {
 	if n.disk == nil {
 		return
 	}
+	for p, s := range n.disk.states {
+		if s.encode != nil {
+			s.bytes, s.encode = s.encode(), nil
+			n.disk.states[p] = s
+		}
+	}
 	n.files = &files{n: n, opened: n.w.now, positions: make(map[limiter.PartitionID]position), cleared: make(map[limiter.PartitionID]bool)}
 	for p := range n.w.partitions {
 		n.scheduleWrite(limiter.PartitionID(p), n.life, n.nextWrite())
@@ -151,7 +159,7 @@ func (n *node) write(p limiter.PartitionID, mayBeLast bool) {
 		complete: n.completeUntil(p),
 	}
 	if mayBeLast || w.restarts.keepsFormerStates {
-		s.bytes = n.store.(engine).save(p)
+		s.encode = encoderOf(n.store.(engine), p)
 	}
 	if had && old.at == at {
 		s.written = old.written
@@ -160,6 +168,17 @@ func (n *node) write(p limiter.PartitionID, mayBeLast bool) {
 		s.complete = max(s.complete, old.complete)
 	}
 	d.states[p] = s
+}
+
+// encoderOf returns a function that encodes the state which p has now. Today's engine puts that work off until the call.
+func encoderOf(e engine, p limiter.PartitionID) func() []byte {
+	if e, ok := e.(interface {
+		saveLater(partitionID) func() []byte
+	}); ok {
+		return e.saveLater(p)
+	}
+	saved := e.save(p)
+	return func() []byte { return saved }
 }
 
 // wallTime returns what the node's wall clock shows, in minutes.

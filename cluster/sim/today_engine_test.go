@@ -99,9 +99,11 @@ func (e todayEngine) tick() {
 	}
 }
 
-func (e todayEngine) save(p partitionID) []byte {
+func (e todayEngine) save(p partitionID) []byte { return e.saveLater(p)() }
+
+func (e todayEngine) saveLater(p partitionID) func() []byte {
 	c, _ := e.Capture(limiter.PartitionID(p), limiter.Scope{})
-	return c.AppendTo(nil)
+	return func() []byte { return c.AppendTo(nil) }
 }
 
 func (e todayEngine) load(p partitionID, saved []byte, shift time.Duration, now instant) error {
