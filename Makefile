@@ -13,7 +13,7 @@ export RAPID_SEED ?= $(TEST_SEED)
 # Everything that is only tested or tried is compiled with the same flags, so that no target compiles again what another has
 # compiled. Without debug information, and with fewer garbage collections, the compiler takes a third less time. -toolexec keeps
 # GOGC away from the tests. Releases and benchmarks must not get these flags, because they need the compiler's profile.
-QUICK_TARGETS := run demo compile test lint race fuzz sim sim-versions chaos rehearse proto reference manifests stale \
+QUICK_TARGETS := run demo compile test lint race race-real race-virtual fuzz sim sim-versions chaos rehearse proto reference manifests stale \
 	compatible compatible-list platforms breaking vuln alerts-healthy bin/clients/sluice
 # Helm and buf have twice as much source as the product with its libraries, and run for seconds, so they aren't optimized.
 UNOPTIMIZED := k8s.io sigs.k8s.io helm.sh buf.build cel.dev/cel-go $(addprefix github.com/,bufbuild tetratelabs quic-go google/gnostic-models)

@@ -1,11 +1,11 @@
 ##@ Test the Go code
 
-# The packages that take longest start first. The tests of cmd/sluice often wait, so they run next to the simulations, which use
-# any idle processor.
-PACKAGES ?= ./cmd/sluice ./cluster/sim ./cluster/internal/sickness ./server ./cmd/sluice/internal/stories ./...
+# The packages that take longest start first, so that none runs alone at the end. Many tests wait, so
+# one more package runs at a time than there are processors.
+PACKAGES ?= ./server ./cmd/sluice/internal/stories ./cluster/sim ./cmd/sluice ./limiter ./gateway ./client ./cluster/internal/sickness ./...
 .PHONY: test
 test: ## Run all tests (ARGS=-short leaves out the slow ones, and ARGS=-count=1 ignores cached results)
-	$(GO) test $(PACKAGES) $(ARGS)
+	$(GO) test -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(PACKAGES) $(ARGS)
 
 # Fill the build cache for all test suites, so that no compiler runs next to the tests. Also check that make build can read the
 # compiler's profile.
@@ -39,9 +39,25 @@ RACE_PACKAGES = $(or $(filter-out %/cluster/ownership %/cluster/sim,$(shell $(GO
 # Only two tests run at a time, each in its own process. With less CPU time, the slowed nodes would take each other for dead.
 # By default the detector sleeps for a second at the end of each process, also of each that a test starts. Vet is for make test
 # and make lint.
+RACE = GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -p 2 -parallel 1
 .PHONY: race
 race: ## Run the tests under the race detector
-	@GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -p 2 -parallel 1 -timeout 20m $(RACE_PACKAGES) $(ARGS)
+	@$(RACE) -timeout 20m $(RACE_PACKAGES) $(ARGS)
+
+# The next two targets together run the same tests as make race. Most of its CPU time goes to the
+# tests in virtual time of RACE_SPLIT. A busy machine can't fail those, so .ci/run gives them the
+# time that other suites leave idle.
+RACE_SPLIT   := server cmd/sluice/internal/stories
+RACE_VIRTUAL := $(addprefix race-virtual-,$(RACE_SPLIT))
+.PHONY: race-real race-virtual $(RACE_VIRTUAL)
+race-real:
+	@$(RACE) -timeout 20m $(filter-out $(addprefix $(shell $(GO) list -m)/,$(RACE_SPLIT)),$(RACE_PACKAGES))
+	@set -e; for dir in $(RACE_SPLIT); do \
+		virtual=$$($(GO) run make/bubbletests.go $$dir); $(RACE) -timeout 20m -skip "$$virtual" ./$$dir; \
+	done
+race-virtual: $(RACE_VIRTUAL)
+$(RACE_VIRTUAL): race-virtual-%:
+	@virtual=$$($(GO) run make/bubbletests.go $*) && $(RACE) -timeout 60m -run "$$virtual" ./$*
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZ (default 30s)
