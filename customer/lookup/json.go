@@ -5,11 +5,13 @@ import (
 	"iter"
 	"strings"
 	"unicode/utf8"
+
+"github.com/tidwall/gjson"
 )
 
 // A value is the text of one valid JSON value, without surrounding white space. The zero value stands
-// for a missing field. encoding/json checks the syntax once, so the methods only have to find where
-// values end. That is several times faster than json.Unmarshal, and allocates nothing.
+// for a missing field. encoding/json checks the syntax once, and gjson then only finds where values
+// end. That is faster than jsontext, which checks an object again at each level of nesting.
 //
 // The methods return substrings. Clone what outlives the response, or all of it stays in memory.
 type value string
@@ -29,7 +31,7 @@ func (v value) isNull() bool   { return v == "" || v == "null" }
 
 // isEmptyCollection reports whether v is {} or [].
 func (v value) isEmptyCollection() bool {
-	return v != "" && (v[0] == '{' || v[0] == '[') && v.skipSeparators(1) == len(v)-1
+	return v != "" && (v[0] == '{' || v[0] == '[') && strings.TrimSpace(string(v[1:len(v)-1])) == ""
 }
 
 // text returns the content of a string, or a number as it is written. For other values it returns "".
@@ -40,7 +42,7 @@ func (v value) text() string {
 	case !v.isString():
 		return ""
 	}
-	if content := string(v[1 : len(v)-1]); isVerbatim(content) {
+	if content := string(v[1 : len(v)-1]); !strings.Contains(content, `\`) && utf8.ValidString(content) {
 		return content
 	}
 	var unescaped string
@@ -48,78 +50,13 @@ func (v value) text() string {
 	return unescaped
 }
 
-// isVerbatim reports whether the content of a string has neither escapes nor invalid UTF-8.
-func isVerbatim(content string) bool {
-	for _, c := range []byte(content) {
-		if c == '\\' || c >= utf8.RuneSelf {
-			return !strings.Contains(content, `\`) && utf8.ValidString(content)
-		}
-	}
-	return true
-}
-
 // members yields the names and values of an object in their order, and nothing for other values.
 func (v value) members() iter.Seq2[string, value] {
 	return func(yield func(string, value) bool) {
-		if !v.isObject() {
-			return
-		}
-		for i := v.skipSeparators(1); v[i] != '}'; {
-			nameEnd := v.endOfString(i)
-			start := v.skipSeparators(nameEnd)
-			end := v.endOfValue(start)
-			if !yield(v[i:nameEnd].text(), v[start:end]) {
-				return
-			}
-			i = v.skipSeparators(end)
-		}
-	}
-}
-
-// skipSeparators returns the index of the first byte from i on that is not a comma, a colon or white space.
-func (v value) skipSeparators(i int) int {
-	for isSeparator(v[i]) {
-		i++
-	}
-	return i
-}
-
-func isSeparator(c byte) bool { return c <= ' ' || c == ',' || c == ':' }
-
-// endOfValue returns the index after the member's value that starts at i.
-func (v value) endOfValue(i int) int {
-	switch v[i] {
-	case '"':
-		return v.endOfString(i)
-	case '{', '[':
-		return v.endOfCollection(i)
-	}
-	for !isSeparator(v[i]) && v[i] != '}' {
-		i++
-	}
-	return i
-}
-
-func (v value) endOfString(i int) int {
-	for i++; v[i] != '"'; i++ {
-		if v[i] == '\\' {
-			i++
-		}
-	}
-	return i + 1
-}
-
-func (v value) endOfCollection(i int) int {
-	for depth := 0; ; i++ {
-		switch v[i] {
-		case '"':
-			i = v.endOfString(i) - 1
-		case '{', '[':
-			depth++
-		case '}', ']':
-			if depth--; depth == 0 {
-				return i + 1
-			}
+		if v.isObject() {
+			gjson.Parse(string(v)).ForEach(func(name, member gjson.Result) bool {
+				return yield(value(name.Raw).text(), value(member.Raw))
+			})
 		}
 	}
 }
