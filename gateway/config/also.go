@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/gateway/internal/pathmatch"
+	"github.com/overten/sluice/gateway/route/pathmatch"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter"

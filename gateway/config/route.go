@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/gateway/internal/pathmatch"
+	"github.com/overten/sluice/gateway/route/pathmatch"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/internal/web/httptext"
 )
