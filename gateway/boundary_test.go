@@ -74,7 +74,7 @@ keys: [{sha256: %s, tier: requests, name: requests}, {sha256: %s, tier: credits,
 				return denied
 			})
 		}
-		nodes.inMarch.Store(true)
+		nodes.marchBegan.CompareAndSwap(nil, new(time.Now()))
 	}
 	load.stop()
 	r.transport.CloseIdleConnections()
@@ -104,11 +104,12 @@ keys: [{sha256: %s, tier: requests, name: requests}, {sha256: %s, tier: credits,
 	t.Log(sums)
 }
 
-// A monthlyCluster is three nodes whose wall clocks stand on the last day of February, or on the 1st of March.
+// A monthlyCluster is three nodes whose wall clocks stand on the last day of February, and then run
+// from the start of March. If they stood at midnight, every reservation would seem to be February's.
 type monthlyCluster struct {
-	inMarch atomic.Bool
-	client  *client.Client
-	admin   adminv1.AdminServiceClient
+	marchBegan atomic.Pointer[time.Time]
+	client     *client.Client
+	admin      adminv1.AdminServiceClient
 }
 
 func startMonthlyCluster(t *testing.T, p *policy.Policy) *monthlyCluster {
@@ -121,8 +122,8 @@ func startMonthlyCluster(t *testing.T, p *policy.Policy) *monthlyCluster {
 			Cluster: &cluster.Config{Name: fmt.Sprint("n", i), Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Join: seeds, Label: t.Name()},
 			Clock: func() (limiter.Instant, time.Time) {
 				now, _ := clock()
-				if c.inMarch.Load() {
-					return now, time.Date(2028, time.March, 1, 0, 0, 0, 0, time.UTC)
+				if began := c.marchBegan.Load(); began != nil {
+					return now, time.Date(2028, time.March, 1, 0, 0, 0, 0, time.UTC).Add(time.Since(*began))
 				}
 				return now, time.Date(2028, time.February, 29, 12, 0, 0, 0, time.UTC)
 			},
