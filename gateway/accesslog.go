@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/internal/logging/logwriter"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -71,65 +70,38 @@ type accessEntry struct {
 	Charge            string            `json:"charge"`
 }
 
-// A receipt is what the nodes have counted for a request. It is kept only for the access log.
-type receipt struct {
-	admitted    time.Time
-	charges     []admit.Charge // of the key, its organization and the items; nil: nothing was counted
-	unconfirmed bool           // the nodes may count something else
-	wouldDeny   *client.WouldDeny
-
-	deniedBy, wouldDenyBy *denial // see noteDenial
-}
-
-// noteCharges must be called with the result of admit.Admit, after x.ticket is set.
-func (x *exchange) noteCharges(v *admit.Verdict) {
-	if x.gateway.accessLog == nil {
-		return
-	}
-	r := &x.receipt
-	r.admitted, r.charges = time.Now(), v.Charges(x.ticket)
-}
-
-// noteSettlement must be called with the result of the ticket's Settle.
-func (x *exchange) noteSettlement(t *admit.Ticket, err error) {
-	if r := &x.receipt; r.charges != nil && !t.Amend(r.charges, x.writer.Status(), err) {
-		r.unconfirmed = true
-	}
-}
-
-// writeAccessLog queues the line for a request that has ended and is settled.
-func (x *exchange) writeAccessLog(aborted bool) {
-	if x.gateway.accessLog == nil {
-		return
-	}
+// accessLine returns the request's line in the access log.
+func (s *summary) accessLine() []byte {
+	in, m := s.in, s.match
 	e := accessEntry{
-		Time: logTime(x.begun), RequestID: x.id, Method: logMethod(x.request.Method), Route: x.route.Pattern,
-		Status: x.status, GRPCStatus: x.grpcStatus(), Error: x.refusal, Aborted: aborted, DurationMS: float64(time.Since(x.begun).Microseconds()) / 1000,
+		Time: logTime(in.begun), RequestID: in.id, Method: logMethod(in.http.Method), Route: m.rule.Pattern,
+		Status: s.out.status, GRPCStatus: in.grpcStatusIn(s.out.conn.Header()), Error: s.out.errorCode, Aborted: s.aborted,
+		DurationMS: float64(time.Since(in.begun).Microseconds()) / 1000,
+		DeniedBy:   s.deniedBy(), WouldDenyBy: s.decision.wouldDenyBy,
 	}
-	x.describeCaller(&e)
-	if x.inspector != nil {
-		e.inspection = x.inspector.describe()
+	s.describeCaller(&e)
+	if m.inspector != nil {
+		e.inspection = m.inspector.describe()
 	}
-	x.describeCharge(&e)
-	x.describeWouldDeny(&e)
-	e.DeniedBy, e.WouldDenyBy = x.deniedBy(), x.receipt.wouldDenyBy
+	s.describeCharge(&e)
+	s.describeWouldDeny(&e)
 	line, _ := json.Marshal(&e) // can't fail: strings and finite numbers
-	x.gateway.accessLog.Add(append(line, '\n'))
+	return append(line, '\n')
 }
 
-func (x *exchange) describeCaller(e *accessEntry) {
-	c := &x.caller
-	if c.address {
-		e.Address = c.key
+func (s *summary) describeCaller(e *accessEntry) {
+	c := &s.match.caller
+	if c.Anonymous {
+		e.Address = c.Key
 		return
 	}
-	hash := sha256.Sum256([]byte(c.key))
-	e.KeySHA256, e.Customer = hex.EncodeToString(hash[:]), cmp.Or(x.lookedUpName, x.rules.Policy.KeyName(hash))
+	hash := sha256.Sum256([]byte(c.Key))
+	e.KeySHA256, e.Customer = hex.EncodeToString(hash[:]), cmp.Or(c.lookedUpName, s.in.rules.Policy.KeyName(hash))
 	e.Organization = c.Organization.Name
 }
 
-func (x *exchange) describeCharge(e *accessEntry) {
-	r := &x.receipt
+func (s *summary) describeCharge(e *accessEntry) {
+	r := s.receipt
 	e.Units = map[string]uint32{contract.Requests: 0}
 	if len(r.charges) > 0 {
 		e.Admitted, e.Units = logTime(r.admitted), r.charges[0].Units
@@ -137,13 +109,13 @@ func (x *exchange) describeCharge(e *accessEntry) {
 	if e.Organization != "" { // nothing was counted, or the key has only its organization's limits
 		e.OrganizationUnits = e.Units
 	}
-	if len(r.charges) > 1 && x.caller.shared.tier != nil {
+	if len(r.charges) > 1 && s.match.caller.Shared.Tier != nil {
 		e.OrganizationUnits = r.charges[1].Units
 	}
 	switch {
-	case x.rules.LimitingOff:
+	case s.in.rules.LimitingOff:
 		e.Charge = "limiting_off"
-	case x.undecided:
+	case s.decision.undecided:
 		e.Charge = "undecided"
 	case r.unconfirmed:
 		e.Charge = "unconfirmed"
@@ -152,8 +124,8 @@ func (x *exchange) describeCharge(e *accessEntry) {
 	}
 }
 
-func (x *exchange) describeWouldDeny(e *accessEntry) {
-	w := x.receipt.wouldDeny
+func (s *summary) describeWouldDeny(e *accessEntry) {
+	w := s.decision.wouldDeny
 	if w == nil {
 		return
 	}
@@ -161,7 +133,7 @@ func (x *exchange) describeWouldDeny(e *accessEntry) {
 	if w.Subject == client.OrganizationSubject {
 		e.WouldDenySubject = "organization"
 	}
-	if by := x.receipt.wouldDenyBy; by != nil && (by.Subject == subjectAlso || by.Subject == "address" && !x.caller.address) {
+	if by := s.decision.wouldDenyBy; by != nil && (by.Subject == subjectAlso || by.Subject == "address" && !s.match.caller.Anonymous) {
 		e.WouldDenySubject = by.Subject
 	}
 }

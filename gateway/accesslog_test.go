@@ -18,6 +18,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 type accessLine struct {
@@ -286,7 +287,7 @@ func TestChargesOfAShadowTier(t *testing.T) {
 		for _, path := range []string{"/check", "/run"} {
 			runInBubble(t, test.name+path, func(t *testing.T) {
 				r := newRig(t, setup{node: mustParse(t, test.node), config: func(c *config.Config) {
-					c.Policy, c.Routes = mustParse(t, test.gateway), []config.Route{{Pattern: "POST /run", Run: true}}
+					c.Policy, c.Routes = mustParse(t, test.gateway), []route.Rule{{Pattern: "POST /run", Run: true}}
 				}})
 				lines := r.logAccess(t)
 				for range 3 {

@@ -54,11 +54,11 @@ func aboutAccount(name string, api modelapi.API) bool {
 
 // removeAccountChoices removes from h, a request's header or trailer, all credentials and
 // everything that selects an account.
-func (x *exchange) removeAccountChoices(h http.Header) {
-	keyHeader := httptext.PlainName(x.rules.UpstreamKeyHeader)
+func (r *rules) removeAccountChoices(h http.Header, api modelapi.API) {
+	keyHeader := httptext.PlainName(r.UpstreamKeyHeader)
 	for name := range h {
 		plain := strings.TrimPrefix(httptext.PlainName(name), "x-pass-") // LiteLLM forwards these without the prefix
-		if plain == keyHeader || credentialHeaders.Has(plain) || aboutAccount(plain, x.route.API) {
+		if plain == keyHeader || credentialHeaders.Has(plain) || aboutAccount(plain, api) {
 			delete(h, name)
 		}
 	}
@@ -89,17 +89,17 @@ func removeAccountProtocols(h http.Header) {
 // hideAccount removes from h what clients must not see of the upstream's account: its key, its
 // details and, on a route with API, its rate limits. h is the header of any of the upstream's
 // responses, or a trailer.
-func (x *exchange) hideAccount(h http.Header) {
-	if x.route.API != "" {
+func (r *rules) hideAccount(h http.Header, api modelapi.API) {
+	if api != "" {
 		modelapi.RemoveLimits(h)
 	}
-	if x.rules.UpstreamKey == "" {
+	if r.UpstreamKey == "" {
 		return
 	}
-	removeSecret(h, x.rules.UpstreamSecret())
-	removeSecretDetails(h, x.rules.UpstreamSecret())
+	removeSecret(h, r.UpstreamSecret())
+	removeSecretDetails(h, r.UpstreamSecret())
 	for name := range h {
-		if aboutAccount(httptext.PlainName(name), x.route.API) {
+		if aboutAccount(httptext.PlainName(name), api) {
 			delete(h, name)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // The three kinds of route that differ in which headers concern the account.
@@ -16,7 +17,7 @@ var accountRoutes = map[string]func(*config.Config){
 	"no upstream key": func(*config.Config) {},
 	"ordinary":        withProviderKey,
 	"model": func(c *config.Config) {
-		c.UpstreamKey, c.Routes = providerKey, []config.Route{{Pattern: "/", API: "openai"}}
+		c.UpstreamKey, c.Routes = providerKey, []route.Rule{{Pattern: "/", API: "openai"}}
 	},
 }
 
@@ -101,7 +102,7 @@ func TestCustomersDoNotSeeTheAccount(t *testing.T) {
 func TestAHiddenHeaderStillSetsTheCost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{raw: "HTTP/1.1 204 X\r\nX-Litellm-Units: 2\r\n\r\n", config: func(c *config.Config) {
-			c.UpstreamKey, c.Routes = providerKey, []config.Route{{Pattern: "/", Cost: 5, CostHeader: "X-Litellm-Units"}}
+			c.UpstreamKey, c.Routes = providerKey, []route.Rule{{Pattern: "/", Cost: 5, CostHeader: "X-Litellm-Units"}}
 		}})
 		r.request(t, "GET", "/", free, nil)
 		if left := r.left(t, free); left != 8 {

@@ -134,7 +134,6 @@ func TestRequestCountsForAllLimitsOrNone(t *testing.T) {
 		if all[4].OrganizationUnits != nil || all[2].OrganizationUnits["requests"] != 1 {
 			t.Errorf("the lines are %s%s", all[2].text, all[4].text)
 		}
-		r.logs.want(t, "the nodes use a different policy", 0)
 	})
 }
 

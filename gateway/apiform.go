@@ -13,6 +13,7 @@ import (
 	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/tokens"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -20,21 +21,25 @@ import (
 // A modelFormat is the foreignAPI of one request on a route with API. It writes errors and limits in
 // the format of OpenAI or Anthropic.
 type modelFormat struct {
-	route    *config.Route
-	caller   *caller
+	rule     *route.Rule
+	tiers    [2]*limiter.Tier // of the key and its organization; nil if unknown
 	refusals map[contract.Code]config.Refusal
 
 	model      tokens.ModelMeters
-	weighted   bool   // the units of route.Usage are not plain tokens
+	weighted   bool   // the units of rule.Usage are not plain tokens
 	deniedUnit string // what the limit counts that denied the request; set by explainLimit
 }
 
-// foreignAPIOf returns the API for a request of c on route, or nil if the route has none.
-func foreignAPIOf(route *config.Route, c *caller, refusals map[contract.Code]config.Refusal) foreignAPI {
-	if route.API == "" {
+// foreignAPIOf returns the API of the request's route, or nil if the route has none.
+func foreignAPIOf(m *match, refusals map[contract.Code]config.Refusal) foreignAPI {
+	if m.rule.API == "" {
 		return nil
 	}
-	return &modelFormat{route: route, caller: c, refusals: refusals}
+	f := &modelFormat{rule: m.rule, refusals: refusals}
+	if c := &m.caller; !c.standIn {
+		f.tiers = [...]*limiter.Tier{c.Tier, c.Shared.Tier}
+	}
+	return f
 }
 
 func (*modelFormat) isError(body []byte) bool { return modelapi.IsError(body) }
@@ -44,16 +49,16 @@ func between(least, most time.Duration) time.Duration { return least + rand.N(mo
 
 // writeError keeps status, except that the error of the sync ceiling gets 504. The configuration's
 // Refusals may replace the message.
-func (f *modelFormat) writeError(w http.ResponseWriter, e contract.Error, status int) int {
+func (f *modelFormat) writeError(w http.ResponseWriter, e contract.Error, status int, awaitsLookup bool) int {
 	if e.Code == contract.SyncTimeoutUpgradeAsync { // clients repeat a 408, and the model would work in vain again
 		status, e.Message = http.StatusGatewayTimeout, "The model did not begin its answer in time. Please ask for a stream, or for a shorter answer."
 		w.Header().Set(contract.HeaderShouldRetry, "false")
 	}
-	if e.Code == contract.ServiceUnavailable && !f.caller.awaitsLookup() { // the contract's words name a longer wait than retryAfter
+	if e.Code == contract.ServiceUnavailable && !awaitsLookup { // the contract's words name a longer wait than retryAfter
 		e.Message = "The service is at capacity or under maintenance. Please try again shortly."
 	}
 	message := cmp.Or(f.refusals[e.Code].Message, e.Body().Message)
-	body := f.route.API.ErrorBody(status, string(e.Code), f.deniedUnit, message)
+	body := f.rule.API.ErrorBody(status, string(e.Code), f.deniedUnit, message)
 	contract.WriteErrorBody(withStatus{w, status}, e, "application/json", body)
 	return status
 }
@@ -78,13 +83,13 @@ func (*modelFormat) retryAfter(code contract.Code, wait time.Duration) time.Dura
 // explainLimit also sets f.deniedUnit, for the error's body.
 func (f *modelFormat) explainLimit(s admit.Shortage) (string, time.Duration) {
 	switch f.deniedUnit = s.Unit; s.Unit {
-	case f.route.Usage, f.route.PlainUsage, f.model.Tokens:
+	case f.rule.Usage, f.rule.PlainUsage, f.model.Tokens:
 		f.deniedUnit = "tokens"
 	case f.model.Requests:
 		f.deniedUnit = contract.Requests
 	}
 	message := f.limitMessage(s)
-	if f.weighted && s.Unit == f.route.Usage {
+	if f.weighted && s.Unit == f.rule.Usage {
 		message += " These numbers are tokens weighted by the price of each model."
 	}
 	return message, s.RetryAfter
@@ -125,10 +130,10 @@ func (f *modelFormat) periodOf(s admit.Shortage) (per time.Duration) {
 	if s.Per > 0 {
 		return policyPeriod(s.WindowState)
 	}
-	if f.caller.standIn {
-		return 0
-	}
-	for _, tier := range f.caller.tiers() {
+	for _, tier := range f.tiers {
+		if tier == nil {
+			continue
+		}
 		for _, own := range tier.Windows() {
 			if own.Limit == s.Limit && own.IsCalendar() != s.Renewal.IsZero() {
 				per = cmp.Or(per, own.Per)
@@ -167,12 +172,12 @@ func waitText(wait time.Duration) string {
 
 func (f *modelFormat) setLimits(h http.Header, limits admit.Limits, windows []client.WindowState, now time.Time) {
 	// Clients compare these headers with real tokens, so a plain meter wins over a weighted one.
-	m := tightestMeter(limits, f.route.PlainUsage, f.model.Tokens)
-	if f.route.PlainUsage == "" && m == nil {
-		m = tightestMeter(limits, cmp.Or(f.route.Usage, "tokens"))
+	m := tightestMeter(limits, f.rule.PlainUsage, f.model.Tokens)
+	if f.rule.PlainUsage == "" && m == nil {
+		m = tightestMeter(limits, cmp.Or(f.rule.Usage, "tokens"))
 	}
 	if m != nil {
-		f.route.API.SetLimit(h, "tokens", m.Limit, m.Remaining, m.Reset, m.Origin(now))
+		f.rule.API.SetLimit(h, "tokens", m.Limit, m.Remaining, m.Reset, m.Origin(now))
 	}
 	r := limits.Requests
 	if m := tightestMeter(limits, f.model.Requests); m != nil && m.Limit > 0 && m.Remaining < r.Remaining {
@@ -189,7 +194,7 @@ func (f *modelFormat) setLimits(h http.Header, limits admit.Limits, windows []cl
 			}
 		}
 	}
-	f.route.API.SetLimit(h, contract.Requests, r.Limit, r.Remaining, r.Reset, r.Origin(now))
+	f.rule.API.SetLimit(h, contract.Requests, r.Limit, r.Remaining, r.Reset, r.Origin(now))
 }
 
 // tightestMeter returns the meter that has the fewest units left among those with these names, or nil.

@@ -22,29 +22,29 @@ func (c *caller) maxBody() int64 {
 	return most
 }
 
-// bodyRefusal returns an error if the body is already known to be too large. Any other body is cut off
-// while it is forwarded.
-func (x *exchange) bodyRefusal() *contract.Error {
-	if most := x.caller.maxBody(); most > 0 && max(x.request.ContentLength, x.bufferedBytes) > most {
+// bodyRejection returns an error if a body of at least this size is too large. A body whose size isn't
+// known yet is cut off while it is forwarded.
+func (c *caller) bodyRejection(size int64) *contract.Error {
+	if most := c.maxBody(); most > 0 && size > most {
 		return &contract.Error{Code: contract.PayloadTooLarge}
 	}
 	return nil
 }
 
 // applyNodesMaxBody takes max_body from the nodes' decision d, if the gateway has no policy file.
-func (x *exchange) applyNodesMaxBody(d *client.Decision) {
-	if x.caller.standIn && x.static == nil {
-		x.caller.nodesMaxBody = d.MaxBody
-		x.static = x.bodyRefusal()
+func (q *inquiry) applyNodesMaxBody(d *client.Decision) {
+	if q.caller.standIn && q.rejection == nil {
+		q.caller.nodesMaxBody = d.MaxBody
+		q.rejection = q.caller.bodyRejection(max(q.in.http.ContentLength, q.reading.bytes))
 	}
 }
 
-// limitBody returns a body that fails with *http.MaxBytesError once it exceeds the caller's max_body.
-func (x *exchange) limitBody(body io.ReadCloser) io.ReadCloser {
-	switch most := x.caller.maxBody(); {
+// limitBody returns a body that fails with *http.MaxBytesError once it exceeds most bytes. 0 is no limit.
+func (in *request) limitBody(body io.ReadCloser, most int64) io.ReadCloser {
+	switch {
 	case most == 0:
 		return body
-	case x.hasEndlessUpload():
+	case in.hasEndlessUpload():
 		return &messageLimit{ReadCloser: body, most: most}
 	default:
 		// MaxBytesReader would change the header of a writer, which belongs to another goroutine.

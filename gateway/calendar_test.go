@@ -14,6 +14,7 @@ import (
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // longTier has the longest name that a tier can have.
@@ -38,7 +39,7 @@ key_lookup: {url: "`+app.Serve(t, listen(t, network))+`", ttl: 1s}
 		limiter: func(c *client.Client) gateway.Limiter { return lateLimiter{c} },
 		config: func(c *config.Config) {
 			c.Policy = p
-			c.Routes = []config.Route{
+			c.Routes = []route.Rule{
 				{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens", Run: true},
 				{Pattern: "/v1/messages", API: modelapi.Anthropic, Usage: "tokens"},
 				{Pattern: "/v1/models", API: modelapi.OpenAI},
@@ -207,7 +208,7 @@ func TestTheGatewayCountsAddressesByCalendarDays(t *testing.T) {
 		time.Sleep(5 * time.Hour)
 		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy = mustParse(t, "{tiers: {anonymous: {windows: [{limit: 1, per: calendar_day}]}}, require_known_keys: true}")
-			c.Routes = []config.Route{{Pattern: "/public", Public: true}}
+			c.Routes = []route.Rule{{Pattern: "/public", Public: true}}
 		}})
 		r.request(t, "GET", "/public", "", nil).wantReset(t, "X-RateLimit-Reset", midnight(time.January, 2))
 		r.request(t, "GET", "/public", "", nil).wantRenewal(t, "Not enough of the requests allowance is left.", midnight(time.January, 2))
@@ -218,7 +219,7 @@ func TestTheQuotaOfAnAddressIsNotCalledThatOfAKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy = mustParse(t, "{tiers: {anonymous: {windows: [{limit: 1, per: calendar_day}], meters: {search: [{limit: 9}]}}}, default_tier: anonymous}")
-			c.Routes = []config.Route{{Pattern: "/", Public: true}, {Pattern: "/meter", Public: true, API: modelapi.OpenAI, CostHeader: "X-Cost", Meters: map[string]uint32{"search": 1}}}
+			c.Routes = []route.Rule{{Pattern: "/", Public: true}, {Pattern: "/meter", Public: true, API: modelapi.OpenAI, CostHeader: "X-Cost", Meters: map[string]uint32{"search": 1}}}
 		}})
 		r.request(t, "GET", "/", "", nil)
 		for _, path := range []string{"/", "/meter"} {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/overten/sluice/gateway/internal/budget"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/web/httpbody"
-	"github.com/overten/sluice/limiter/keyname"
 )
 
 // Estimates of the memory that net/http and the gateway hold, in bytes.
@@ -57,7 +57,7 @@ func (l budgetedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	peer := keyname.AddressKey(parseHop(conn.RemoteAddr().String()))
+	peer := route.PeerKey(conn.RemoteAddr().String())
 	c := &budgetedConn{Conn: conn, base: l.base, claim: l.budget.NewClaim(peer, func() { _ = conn.Close() })}
 	c.update(0)
 	return c, nil

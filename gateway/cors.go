@@ -7,6 +7,7 @@ import (
 
 	"github.com/overten/sluice/client/admit/reply"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // The headers of CORS that the gateway writes.
@@ -64,7 +65,7 @@ func exposeHeaders(h http.Header, more ...string) {
 func (r *rules) preflight(req *http.Request) bool {
 	origin := req.Header.Get("Origin")
 	if req.Method != http.MethodOptions || origin == "" || req.Header.Get("Access-Control-Request-Method") == "" ||
-		req.ContentLength != 0 || req.Header.Get("Upgrade") != "" || len(config.MethodOverrides(req.Header)) > 0 {
+		req.ContentLength != 0 || req.Header.Get("Upgrade") != "" || len(route.MethodOverrides(req.Header)) > 0 {
 		return false
 	}
 	return slices.Contains(r.CORS.Origins, config.AnyOrigin) || slices.Contains(r.CORS.Origins, origin)
@@ -72,13 +73,13 @@ func (r *rules) preflight(req *http.Request) bool {
 
 // preflightRoute returns the route for a preflight. It has none of the limits of the request that
 // the browser asks about, but it must reach the same virtual host.
-func (r *rules) preflightRoute(req *http.Request) *config.Route {
+func (r *rules) preflightRoute(req *http.Request) *route.Rule {
 	asked, _ := r.routes.Match(&http.Request{Method: req.Header.Get("Access-Control-Request-Method"), URL: req.URL})
 	switch {
 	case asked.ShowUsage:
 		return asked
 	case asked.KeepHost || asked.PassErrors || asked.ReplaceErrors:
-		return &config.Route{KeepHost: asked.KeepHost, PassErrors: asked.PassErrors, ReplaceErrors: asked.ReplaceErrors}
+		return &route.Rule{KeepHost: asked.KeepHost, PassErrors: asked.PassErrors, ReplaceErrors: asked.ReplaceErrors}
 	}
-	return config.DefaultRoute
+	return route.Default
 }

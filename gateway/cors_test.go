@@ -10,6 +10,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -138,7 +139,7 @@ func TestPreflight(t *testing.T) {
 			r := newRig(t, setup{
 				config: func(c *config.Config) {
 					c.CORS.Origins = test.origins
-					c.Routes = []config.Route{{Pattern: "/run", Run: true}}
+					c.Routes = []route.Rule{{Pattern: "/run", Run: true}}
 				},
 				upstream: func(w http.ResponseWriter, _ *http.Request) {
 					w.Header().Set("Access-Control-Allow-Origin", page)
@@ -167,7 +168,7 @@ func TestPreflightsReachTheHostOfTheirRoute(t *testing.T) {
 		r := newRig(t, setup{
 			config: func(c *config.Config) {
 				c.CORS.Origins = []string{"*"}
-				c.Routes = []config.Route{{Pattern: "POST /site", KeepHost: true}}
+				c.Routes = []route.Rule{{Pattern: "POST /site", KeepHost: true}}
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Seen-Host", r.Host) },
 		})

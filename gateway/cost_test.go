@@ -11,6 +11,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 const costHeader = "X-Request-Cost"
@@ -18,9 +19,9 @@ const costHeader = "X-Request-Cost"
 // costly has a route whose requests cost 4 units, and one whose upstream says what they have cost.
 func costly(c *config.Config) {
 	c.Routes = append(c.Routes,
-		config.Route{Pattern: "POST /export", Cost: 4},
-		config.Route{Pattern: "POST /chat", Cost: 6, CostHeader: "x-request-cost"},
-		config.Route{Pattern: "POST /long-chat", Run: true, Cost: 6, CostHeader: costHeader},
+		route.Rule{Pattern: "POST /export", Cost: 4},
+		route.Rule{Pattern: "POST /chat", Cost: 6, CostHeader: "x-request-cost"},
+		route.Rule{Pattern: "POST /long-chat", Run: true, Cost: 6, CostHeader: costHeader},
 	)
 }
 
@@ -33,7 +34,7 @@ func TestRouteSaysTheCost(t *testing.T) {
 		}
 		// A tier that may not use the route pays for a request, and not for an export.
 		r = newRig(t, setup{config: func(c *config.Config) {
-			c.Routes = []config.Route{{Pattern: "POST /export", Cost: 4, Tiers: []string{"pro"}}}
+			c.Routes = []route.Rule{{Pattern: "POST /export", Cost: 4, Tiers: []string{"pro"}}}
 		}})
 		r.request(t, "POST", "/export", free, nil)
 		if got := r.left(t, free); got != 9 {
@@ -46,16 +47,16 @@ func TestRouteSaysTheCost(t *testing.T) {
 func TestCostAboveTheLimitOfATierIsWarnedOf(t *testing.T) {
 	for name, test := range map[string]struct {
 		policy string
-		route  config.Route
+		route  route.Rule
 		want   string // tiers in the warning; "": there is none
 	}{
-		"the default tier":            {"", config.Route{Cost: 11}, "free"},
-		"as much as the limit":        {"", config.Route{Cost: 10}, ""},
-		"tiers that may not use it":   {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", config.Route{Cost: 11, Tiers: []string{"pro"}}, ""},
-		"a tier that only calls name": {"require_known_keys: true", config.Route{Cost: 700}, ""},
-		"tiers of keys":               {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", config.Route{Cost: 70}, "free, pro"},
-		"addresses":                   {"require_known_keys: true", config.Route{Cost: 70, Public: true}, "pro"},
-		"addresses, with a key":       {"require_known_keys: true", config.Route{Cost: 70}, ""},
+		"the default tier":            {"", route.Rule{Cost: 11}, "free"},
+		"as much as the limit":        {"", route.Rule{Cost: 10}, ""},
+		"tiers that may not use it":   {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", route.Rule{Cost: 11, Tiers: []string{"pro"}}, ""},
+		"a tier that only calls name": {"require_known_keys: true", route.Rule{Cost: 700}, ""},
+		"tiers of keys":               {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", route.Rule{Cost: 70}, "free, pro"},
+		"addresses":                   {"require_known_keys: true", route.Rule{Cost: 70, Public: true}, "pro"},
+		"addresses, with a key":       {"require_known_keys: true", route.Rule{Cost: 70}, ""},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			tiers := "tiers:\n  free: {windows: [{limit: 1000, per: 1h}, {limit: 10, per: 1m}]}\n  pro: {windows: [{limit: 60, per: 1m}]}\n" +
@@ -66,7 +67,7 @@ func TestCostAboveTheLimitOfATierIsWarnedOf(t *testing.T) {
 			}
 			r := newRig(t, setup{unserved: true, config: func(c *config.Config) {
 				test.route.Pattern = "POST /search"
-				c.Policy, c.Anonymous.Tier, c.Routes = p, "pro", []config.Route{test.route}
+				c.Policy, c.Anonymous.Tier, c.Routes = p, "pro", []route.Rule{test.route}
 			}})
 			got := ""
 			if _, after, found := strings.Cut(r.logs.String(), "a route costs more than a tier's smallest limit"); found {

@@ -9,6 +9,7 @@ import (
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/client/admit/failopen"
 	"github.com/overten/sluice/gateway/internal/tokens"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/keyname"
@@ -38,35 +39,33 @@ const (
 // subjectAlso is the subject of a limit in a route's also.
 const subjectAlso = "also"
 
-// noteDenial keeps what v says about a denial or a dry run for the access log.
-func (x *exchange) noteDenial(v *admit.Verdict) {
-	if x.gateway.accessLog == nil {
-		return
-	}
-	r := &x.receipt
+// describeDenial returns the limit that denies the request by v, or else the one that would deny it in
+// a dry run. Both are nil if there is none.
+func (m *match) describeDenial(r *rules, v *admit.Verdict) (deniedBy, wouldDenyBy *denial) {
 	switch {
 	case errors.Is(v.Err, failopen.ErrAllowance):
-		r.deniedBy = &denial{Reason: reasonAllowance}
+		deniedBy = &denial{Reason: reasonAllowance}
 	case v.Err == nil && !v.Allowed:
-		r.deniedBy = x.describeDenier(v.Denier(), x.culprit(v))
+		deniedBy = m.describeDenier(r, v.Denier(), m.culprit(v))
 	case v.WouldDeny != nil:
-		r.wouldDenyBy = x.describeDenier(v.WouldBeDenier(), x.culprit(v))
+		wouldDenyBy = m.describeDenier(r, v.WouldBeDenier(), m.culprit(v))
 	}
+	return deniedBy, wouldDenyBy
 }
 
-// describeDenier describes d. it is the item whose limit that is, or nil.
-func (x *exchange) describeDenier(d admit.Denier, it *item) *denial {
+// describeDenier describes d. item is the one whose limit that is, or nil.
+func (m *match) describeDenier(r *rules, d admit.Denier, item *route.Limit) *denial {
 	out := &denial{
-		Reason: d.Reason.String(), Subject: x.subjectName(d.Subject), Meter: d.Unit,
+		Reason: d.Reason.String(), Subject: m.caller.subjectName(d.Subject), Meter: d.Unit,
 		RetryAfter: int64((d.Window.RetryAfter + time.Second - 1) / time.Second),
 	}
-	tier := x.limitingTier(d.Subject)
+	tier := m.limitingTier(r, d.Subject)
 	switch {
-	case it == nil:
-	case keyname.IsAddress(it.key):
-		out.Subject, tier = "address", it.tier
+	case item == nil:
+	case keyname.IsAddress(item.Key):
+		out.Subject, tier = "address", item.Tier
 	default:
-		out.Subject, out.Tier, tier = subjectAlso, it.tier.Name(), it.tier
+		out.Subject, out.Tier, tier = subjectAlso, item.TierName, item.Tier
 	}
 	window := limiter.Window{Limit: d.Window.Limit, Per: policyPeriod(d.Window)}
 	kind := limiter.Kind{Refill: limiter.Rate(d.Window.Refill), Fixed: d.Window.Fixed}
@@ -85,7 +84,7 @@ func (x *exchange) describeDenier(d admit.Denier, it *item) *denial {
 	if window.Per != 0 {
 		out.Window = limiter.FormatPeriod(window.Per)
 	}
-	if x.preflight {
+	if m.preflight {
 		out.Reason, out.Meter = reasonPreflights, ""
 	}
 	return out
@@ -115,30 +114,30 @@ func completeWindow(d admit.Denier, tier *limiter.Tier) (limiter.Window, limiter
 }
 
 // limitingTier returns the tier by which the request is counted for subject, or nil if that is unknown.
-func (x *exchange) limitingTier(subject client.Subject) *limiter.Tier {
-	c := &x.caller
+func (m *match) limitingTier(r *rules, subject client.Subject) *limiter.Tier {
+	c := &m.caller
 	switch {
-	case x.preflight && x.rules.preflights != nil:
-		return x.rules.preflights.tier
+	case m.preflight && r.preflights != nil:
+		return r.preflights.tier
 	case c.judgedByAddress:
-		return x.rules.wrongKeys.tier
+		return r.wrongKeys.tier
 	case c.countedHere:
-		return x.rules.addresses.tier
+		return r.addresses.tier
 	case c.standIn:
 		return nil
-	case subject == client.OrganizationSubject && c.shared.tier != nil:
-		return c.shared.tier
+	case subject == client.OrganizationSubject && c.Shared.Tier != nil:
+		return c.Shared.Tier
 	}
 	return c.Tier
 }
 
 // subjectName returns whose limit or status it was. subject is NoSubject unless the nodes have named one.
-func (x *exchange) subjectName(subject client.Subject) string {
+func (c *caller) subjectName(subject client.Subject) string {
 	if subject == client.NoSubject {
-		subject = x.caller.Subject()
+		subject = c.Subject()
 	}
 	switch {
-	case x.caller.address, x.caller.judgedByAddress:
+	case c.Anonymous, c.judgedByAddress:
 		return "address"
 	case subject == client.OrganizationSubject:
 		return "organization"
@@ -146,29 +145,29 @@ func (x *exchange) subjectName(subject client.Subject) string {
 	return "key"
 }
 
-// deniedBy returns the limit that has denied the request, or nil. The response must be over.
-func (x *exchange) deniedBy() *denial {
-	d := x.receipt.deniedBy
+// deniedBy returns the limit that has denied the request, or nil.
+func (s *summary) deniedBy() *denial {
+	d, c, code := s.decision.deniedBy, &s.match.caller, s.out.errorCode
 	switch {
-	case x.refusal == "" || x.upstreamStatus >= 400: // any error is the upstream's
+	case code == "" || s.delivery.upstreamStatus >= 400: // any error is the upstream's
 		return nil
-	case x.caller.awaitsLookup(): // this replaces what the default tier has denied
+	case s.out.awaitsLookup: // this replaces what the default tier has denied
 		d = &denial{Reason: client.LookupPending.String(), Subject: "key"}
 	case d != nil:
-	case x.refusal == contract.PayloadTooLarge:
-		d = &denial{Reason: reasonBody, Subject: x.subjectName(client.NoSubject)}
-		if most := x.caller.maxBody(); most > 0 {
+	case code == contract.PayloadTooLarge:
+		d = &denial{Reason: reasonBody, Subject: c.subjectName(client.NoSubject)}
+		if most := c.maxBody(); most > 0 {
 			d.Limit = &most
 		}
-	case x.refusal == contract.ValidationError: // a prompt that can't pass even without a decision
-		d = &denial{Reason: client.CostExceedsLimit.String(), Subject: x.subjectName(client.NoSubject)}
-	case x.refusal == contract.RateLimitExceeded && x.route.ShowUsage:
+	case code == contract.ValidationError: // a prompt that can't pass even without a decision
+		d = &denial{Reason: client.CostExceedsLimit.String(), Subject: c.subjectName(client.NoSubject)}
+	case code == contract.RateLimitExceeded && s.match.rule.ShowUsage:
 		d = &denial{Reason: reasonUsageReads, Subject: "key", Limit: new(int64(usageReadsPerSecond)), Window: "1s"}
-	case x.refusal == contract.RateLimitExceeded:
-		d = &denial{Reason: reasonUploads, Subject: x.subjectName(client.KeySubject), Limit: new(int64(tokens.MaxPending))}
+	case code == contract.RateLimitExceeded:
+		d = &denial{Reason: reasonUploads, Subject: c.subjectName(client.KeySubject), Limit: new(int64(tokens.MaxPending))}
 	default:
 		return nil
 	}
-	d.RetryAfter, _ = strconv.ParseInt(x.out.Header().Get(contract.HeaderRetryAfter), 10, 64) // 0 without the header
+	d.RetryAfter, _ = strconv.ParseInt(s.out.conn.Header().Get(contract.HeaderRetryAfter), 10, 64) // 0 without the header
 	return d
 }

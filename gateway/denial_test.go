@@ -13,6 +13,7 @@ import (
 	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // lastDenial returns the object called field in the last of lines, without its quotes.
@@ -54,7 +55,7 @@ func TestTheAccessLogNamesTheLimit(t *testing.T) {
 					"default_tier: anonymous\norganizations: {acme: {tier: team}}\nkeys: [{sha256: %[4]q, tier: own%[5]s}]",
 					c.key, shadow, cmp.Or(c.organization, roomy), policy.HashKey(pro), organization))
 				r := newRig(t, setup{upstream: replying(http.StatusAccepted, "{}"), config: func(cfg *config.Config) {
-					cfg.Policy, cfg.Routes = p, []config.Route{
+					cfg.Policy, cfg.Routes = p, []route.Rule{
 						{Pattern: "/search", Meters: map[string]uint32{"search": 2}}, {Pattern: "/costly", Cost: 5}, {Pattern: "/run", Run: true},
 						{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"},
 					}

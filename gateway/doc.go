@@ -1,27 +1,23 @@
-// Package gateway is a reverse proxy that enforces the API contract. It runs in front of an upstream
-// that checks neither limits nor keys. docs/sluice-gateway.md explains it to users.
+// Package gateway is sluice gateway, the reverse proxy that limits requests in front of an API.
+//
+// The API behind it, the upstream, checks neither limits nor keys. The gateway asks the nodes through
+// the Go client. docs/sluice-gateway.md explains it to users.
 //
 // # Following a plain request
 //
-// An exchange handles one request, in the four steps of exchange.serve:
+// A request arrives at [Gateway.ServeHTTP], and exchange.serve takes it through these steps:
 //
-//	classify  finds the caller and the route, and whether the request must be rejected anyway
-//	admit     calls the nodes through package admit, which package httplimit uses too
-//	forward   calls the upstream with httputil.ReverseProxy
-//	settle    reports what the request used, before the client gets the end of the response
+//	exchange.go  the sequence of the steps, and how every request ends
+//	request.go   finds the key, and gives the request an ID
+//	match.go     finds the plan and the route, and lists the limits with package route
+//	ask.go       asks the nodes, through package admit, which the Go middleware uses too
+//	forward.go   sends the request to the upstream
+//	receive.go   checks the upstream's response, and copies its body
+//	settle.go    reports what the request used, before the client gets the end of the response
+//	respond.go   writes the headers about limits, and the gateway's own errors
+//	summary.go   counts and logs the request
 //
-// Read these files in order:
-//
-//	gateway.go    New, and ServeHTTP, where a request arrives
-//	exchange.go   the four steps, and how every request ends
-//	caller.go     the caller's key and tier, and the reasons to reject it
-//	limit.go      admit and settle
-//	proxy.go      forward, which rewrites the request and the response
-//	body.go       the request's and the response's body while they are copied
-//	response.go   the headers that the client gets
-//	outcome.go    the result for the metrics
-//
-// On a first reading, skip the branches that test x.api, x.inspector or x.grpc. A plain request has none.
+// On a first reading, skip the branches that test api, inspector or grpc. A plain request has none.
 //
 // # Routes to AI models
 //
@@ -34,28 +30,17 @@
 //	settings         reload.go applies a new [config.Config], and rules.go has what is computed from it.
 //	connections      serve.go, connection.go, unparsed.go
 //	/readyz          readiness.go
-//	key_from         keyfrom.go
-//	unknown keys     customer.go for what only customers get, visitor.go for public routes, wrongkey.go for 401
-//	also, charge     also.go, charge.go. Package admit has on_denial.
-//	routes           cors.go, and usageroute.go for a route that shows usage
-//	tier's settings  anonymous.go for requests without a key, and bodylimit.go for max_body
+//	callers          keyfrom.go, caller.go, and lookup.go and fallback.go for key lookups
+//	unknown keys     visitor.go for public routes, wrongkey.go for 401
+//	no policy file   nopolicy.go, and policycheck.go for a policy that differs from the nodes'
+//	bodies           upload.go, and bodylimit.go for max_body
+//	headers          response.go, limitheaders.go, cors.go, forwarded.go
+//	usage route      usageroute.go, usagereport.go
 //	gRPC APIs        grpc.go
-//	key lookups      lookup.go, fallback.go, report.go
 //	upstream's key   upstreamkey.go, account.go
-//	errors           refusal.go, upstreamerror.go, and ceiling.go for the timeout
+//	errors           rejection.go, upstreamerror.go, and ceiling.go for the timeout
 //	access log       accesslog.go, denial.go
-//
-// # Packages
-//
-// Package config has the settings and the table of routes. Neither it nor the packages in the
-// directory internal import this one:
-//
-//	upstream     the HTTP transport: connection reuse, retries and upstream_proxy
-//	budget       limits the memory that clients can hold, by evicting its holders
-//	tokens       token accounting: prompts, prices, reservations and usage
-//	decompress   undoes a Content-Encoding within a size limit
-//	pathmatch    finds the patterns that an upstream may take a path for, in any spelling
-//	apikey       removes API keys and other secrets from texts
+//	sluice status    report.go
 //
 // # Invariants
 //

@@ -12,6 +12,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // A reservingLimiter counts calls of AcquireAll.
@@ -53,7 +54,7 @@ keys: [{sha256: "%s", tier: own, organization: acme}]`
 				return counting
 			}
 			r := newRig(t, setup{node: p, limiter: limiter, upstream: replying(200, cachedUsage), config: func(c *config.Config) {
-				c.Policy, c.Routes = p, []config.Route{{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"}}
+				c.Policy, c.Routes = p, []route.Rule{{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"}}
 			}})
 			lines := r.logAccess(t)
 			for range 17 {

@@ -12,6 +12,7 @@ import (
 	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -79,7 +80,7 @@ func newEarlyRetryRig(t *testing.T, tier string, fast bool) *rig {
 		t.Fatal(err)
 	}
 	export := map[string]uint32{"exports": 1}
-	routes := []config.Route{
+	routes := []route.Rule{
 		{Pattern: "POST /plain"},
 		{Pattern: "POST /login", Cost: 1, CostHeader: costHeader},
 		{Pattern: "POST /report", Cost: 1, CostHeader: costHeader, Run: true},

@@ -10,6 +10,7 @@ import (
 // The gateway's timeouts, for tests that assert them.
 const (
 	AnswerPatience      = answerPatience
+	CompareEvery        = compareEvery
 	FlushInterval       = flushInterval
 	PolicyGrace         = policyGrace
 	PromptSilence       = tokens.PromptSilence

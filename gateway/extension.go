@@ -11,7 +11,7 @@ import (
 )
 
 // Some routes extend how a request is handled, through the two interfaces in this file. Both are nil
-// on a plain route, so you can skip every branch that tests x.api or x.inspector when you follow a
+// on a plain route, so you can skip every branch that tests api or inspector when you follow a
 // plain request.
 
 // A foreignAPI presents errors and limits as the clients of another vendor's API expect them, instead
@@ -24,16 +24,19 @@ type foreignAPI interface {
 	// retryAfter returns the time for Retry-After where a plain route would send wait. 0 means none.
 	retryAfter(code contract.Code, wait time.Duration) time.Duration
 	// writeError writes e to w, usually with status, and returns the status that it has written.
-	writeError(w http.ResponseWriter, e contract.Error, status int) int
+	// awaitsLookup says that e only tells the client to retry after its key's lookup.
+	writeError(w http.ResponseWriter, e contract.Error, status int, awaitsLookup bool) int
 	// isError reports whether body is an error in the API's format.
 	isError(body []byte) bool
 }
 
 // An inspector reads the bodies of a request and its response to find out what the request uses,
-// where that isn't a fixed cost. exchange.inspect gives one to a POST on a route with Usage.
+// where that isn't a fixed cost. inspectorOf returns one for a POST on a route with Usage.
 //
 // If the request is rejected, only count, describe and close are sure to be called.
 type inspector interface {
+	// read reads as much of the request's body as it needs. conn is the client's writer.
+	read(conn *response) reading
 	// reserve returns req with the estimated usage added.
 	reserve(req admit.Request) admit.Request
 	// checkReservation returns an error if req must not pass even while the gateway fails open.
@@ -47,14 +50,22 @@ type inspector interface {
 	evicted() bool
 
 	// watch wraps the body of a successful response.
-	watch(res *http.Response)
+	watch(res *http.Response, ticket *admit.Ticket)
 	// complete reports whether the usage is final, even if the response has not ended yet.
 	complete() bool
 
-	// count notes the real usage in the exchange's ticket, just before that is settled.
-	count()
+	// count notes the real usage in ticket, just before that is settled.
+	count(ticket *admit.Ticket, d delivery)
 	// describe returns the inspector's fields of the access log.
 	describe() inspection
 	// close frees the buffered body. count and describe still work afterwards.
 	close()
+}
+
+// A reading is what an inspector has found in a request's body.
+type reading struct {
+	bytes     int64           // that it has read
+	rejection *contract.Error // nil: the body gives no reason to reject the request
+	// denial is set if it stopped reading because the nodes deny the key any request.
+	denial *client.Decision
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/keyname"
 )
 
 // With key_lookup.on_failure: default_tier, a key that can't be verified gets the default tier, but in
@@ -18,22 +17,14 @@ import (
 //
 // Nodes do the same in server/internal/decide/fallback.go. They need not know that a gateway's key is unverified.
 
-// countedKey returns the key that the caller's requests have in calls to the limiter.
-func (c *caller) countedKey() string {
-	if c.Counts == account.FallbackCount {
-		return keyname.UnverifiedKey(c.key)
-	}
-	return c.key
-}
-
 // fallbackVerdict returns the verdict for an unverified key, from the default tier's verdict v.
-func (x *exchange) fallbackVerdict(req *admit.Request, v admit.Verdict) admit.Verdict {
+func (c *caller) fallbackVerdict(req *admit.Request, v admit.Verdict) admit.Verdict {
 	d := &v.Decision
 	switch v.Reason {
 	case client.RateLimited, client.ConcurrencyLimited, client.CostExceedsLimit:
 		if account.HidesDenial(v.RetryAfter, d.FullRetryAfter, d.DeniedCalendar != client.Sliding) {
-			x.caller.endFallback()
-			return admit.Local(req, client.Decision{Reason: client.LookupPending, Exactness: client.Exact})
+			c.endFallback()
+			return deny(req, client.LookupPending)
 		}
 	}
 	if account.HidesReset(d.Remaining, d.Reset) {
@@ -48,15 +39,10 @@ func (x *exchange) fallbackVerdict(req *admit.Request, v admit.Verdict) admit.Ve
 	return v
 }
 
-// fallbackRefusal returns the error and the wait that an unverified key gets in place of e and wait.
-// It replaces the errors that depend on the tier: for its routes, models, body size and token limit.
-func (x *exchange) fallbackRefusal(e contract.Error, wait time.Duration) (contract.Error, time.Duration) {
-	switch e.Code {
-	case contract.Forbidden, contract.PayloadTooLarge, contract.ValidationError:
-		x.caller.endFallback()
-		return admit.Denial(client.LookupPending, 0)
-	}
-	return e, wait
+// dependsOnTier reports whether an error may be due to the tier: to its routes, models, body size or
+// token limit. An unverified key is told to retry instead.
+func dependsOnTier(code contract.Code) bool {
+	return code == contract.Forbidden || code == contract.PayloadTooLarge || code == contract.ValidationError
 }
 
 // endFallback makes an unverified caller one that is rejected until its key has been looked up.

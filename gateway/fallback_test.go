@@ -8,6 +8,7 @@ import (
 
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -15,9 +16,9 @@ import (
 func newFallbackRig(t *testing.T, defaultTier string) *lookupRig {
 	s := setup{config: func(c *config.Config) {
 		c.Routes = append(c.Routes,
-			config.Route{Pattern: "GET /v1/usage", ShowUsage: true},
-			config.Route{Pattern: "/paid", Tiers: []string{"pro"}},
-			config.Route{Pattern: "/costly", Cost: 11},
+			route.Rule{Pattern: "GET /v1/usage", ShowUsage: true},
+			route.Rule{Pattern: "/paid", Tiers: []string{"pro"}},
+			route.Rule{Pattern: "/costly", Cost: 11},
 		)
 	}}
 	r := newLookupRig(t, s, "ttl: 2s, max_stale: 4s, on_failure: default_tier", "require_known_keys: true\ndefault_tier: "+defaultTier)

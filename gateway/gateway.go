@@ -57,9 +57,9 @@ type Gateway struct {
 	upstreamFails atomic.Bool  // the last forwarded request may not have reached it
 	clients       atomic.Int64 // open connections, except upgraded ones
 
-	warnings                    throttle.Set // by message
-	suspensions                 throttle.Set // by organization: see shareSuspension
-	warnedAddress, warnedPolicy throttle.Throttle
+	warnings      throttle.Set // by message
+	suspensions   throttle.Set // by organization: see shareSuspension
+	warnedAddress throttle.Throttle
 
 	connectionMemory *budget.Budget
 	inspectors       inspectors
@@ -94,7 +94,7 @@ func New(cfg config.Config, target *url.URL, limiter Limiter, logger *slog.Logge
 	g.inspectors = g.newInspectors()
 	g.connectionMemory = g.newBudget(metrics.Connections, "the memory limit for idle and rejected connections was reached, "+
 		"so the oldest connections are being closed")
-	rules, err := g.newRules(cfg, &rules{})
+	rules, err := newRules(cfg, &rules{})
 	if err != nil {
 		return nil, err
 	}
@@ -109,6 +109,9 @@ func New(cfg config.Config, target *url.URL, limiter Limiter, logger *slog.Logge
 	g.warnOfDoubledVersion(cfg.Routes)
 	return g, nil
 }
+
+// Metrics returns the gateway's counts.
+func (g *Gateway) Metrics() *metrics.Gateway { return g.metrics }
 
 // setRules makes r the rules for new requests.
 func (g *Gateway) setRules(r *rules) {
@@ -152,18 +155,13 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.TLS != nil && headerBytes(r) > maxHeaderBytes {
 		g.refuseUnread(w, r, errHeadersTooLarge)
 	} else {
-		g.handle(w, r, &claim)
+		x := newExchange(g, w, r, &claim)
+		x.serve(identify)
+		x.out.finish()
 	}
 	if !grpcreply.HasStatus(w.Header()) { // that has no body for a client to hold up
 		claim.flush()
 	}
-}
-
-func (g *Gateway) handle(w http.ResponseWriter, r *http.Request, claim *requestClaim) {
-	x := g.newExchange(w, r)
-	x.claim = claim
-	x.serve()
-	x.writer.Finish()
 }
 
 // LeaseHeader is the request header that has the id of a run's lease, for the upstream. A worker there may renew

@@ -10,13 +10,14 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // A misspelled method is valid in HTTP, so the gateway accepts it and logs a warning.
 func TestUnusualMethodIsWarnedOf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) {
-			c.Routes = []config.Route{{Pattern: "PSOT /run", Run: true}, {Pattern: "GTE\t/z"}, {Pattern: "PROPFIND /x"}, {Pattern: "/y"}}
+			c.Routes = []route.Rule{{Pattern: "PSOT /run", Run: true}, {Pattern: "GTE\t/z"}, {Pattern: "PROPFIND /x"}, {Pattern: "/y"}}
 		}})
 		if log := r.logs.String(); strings.Count(log, "a route has an unusual HTTP method") != 2 || !strings.Contains(log, "PSOT /run") {
 			t.Errorf("the log says %s", log)

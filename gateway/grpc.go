@@ -25,8 +25,8 @@ import (
 // gRPC-Web and gRPC over HTTP/1 have no client streams, and are forwarded like any other request.
 
 // isGRPCStream reports whether the request is a gRPC call in which the client may keep sending.
-func (x *exchange) isGRPCStream() bool {
-	return x.grpc == grpcreply.Native && x.request.ProtoMajor == 2
+func (in *request) isGRPCStream() bool {
+	return in.grpc == grpcreply.Native && in.http.ProtoMajor == 2
 }
 
 // grpcMethod matches the path of a gRPC method whose service has a package or begins with a capital letter.
@@ -34,20 +34,16 @@ var grpcMethod = regexp.MustCompile(`^/(([A-Za-z_]\w*\.)+[A-Za-z_]|[A-Z])\w*/[A-
 
 // hasEndlessUpload reports whether the upload may have any size and take any time. The client chooses the
 // media type, so that alone must not lift the limits of an endpoint such as /v1/files.
-func (x *exchange) hasEndlessUpload() bool {
-	return x.isGRPCStream() && grpcMethod.MatchString(x.request.URL.Path)
+func (in *request) hasEndlessUpload() bool {
+	return in.isGRPCStream() && grpcMethod.MatchString(in.http.URL.Path)
 }
 
-// writeGRPCError is writeError for a gRPC call. The configuration's Refusals may replace the message.
-func (x *exchange) writeGRPCError(w http.ResponseWriter, e contract.Error) {
-	x.grpc.WriteError(w, x.grpcError(e))
-}
-
-func (x *exchange) grpcError(e contract.Error) contract.Error {
+// grpcError returns e with the message for a gRPC call. The configuration's Refusals may replace it.
+func (r *rules) grpcError(e contract.Error) contract.Error {
 	if e.Code == contract.SyncTimeoutUpgradeAsync {
 		e.Message = "The service did not respond in time."
 	}
-	e.Message = cmp.Or(x.rules.Refusals[e.Code].Message, e.Message)
+	e.Message = cmp.Or(r.Refusals[e.Code].Message, e.Message)
 	return e
 }
 
@@ -63,62 +59,61 @@ func (e *httpError) Error() string {
 }
 
 // receiveGRPC is the part of receive for a gRPC call. It returns an *httpError if res has to be replaced.
-func (x *exchange) receiveGRPC(res *http.Response) error {
+func (f *forwarding) receiveGRPC(res *http.Response) error {
 	switch {
 	case res.StatusCode >= http.StatusBadRequest:
 		seconds, _ := strconv.ParseUint(res.Header.Get(contract.HeaderRetryAfter), 10, 31) // 0 if it is no number
 		return &httpError{res.StatusCode, time.Duration(seconds) * time.Second}
 	case grpcreply.ProtocolOf(res.Header) != grpcreply.None:
-		x.ceiling.lift()
-		x.endless = true
-	case x.hasEndlessUpload(): // the client only claims to speak gRPC
-		x.ceiling.restart(x.rules.SyncCeiling)
+		f.out.ceiling.lift()
+		f.endless = true
+	case f.in.hasEndlessUpload(): // the client only claims to speak gRPC
+		f.out.ceiling.restart(f.in.rules.SyncCeiling)
 	}
 	return nil
 }
 
 // refuseHTTPError sends the gRPC status that stands for e.
-func (x *exchange) refuseHTTPError(e *httpError) {
+func (f *forwarding) refuseHTTPError(e *httpError) {
 	code := contract.ForStatus(e.status)
 	switch e.status {
 	case http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusUnsupportedMediaType:
 		code = contract.NotImplemented
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		e.wait = cmp.Or(e.wait, x.unavailableWait())
+		e.wait = cmp.Or(e.wait, unavailableWait(f.match.api))
 	}
-	x.warn("the upstream responded to a gRPC call with an HTTP error", e)
-	x.refuse(upstreamError(code), e.wait)
+	f.in.warn("the upstream responded to a gRPC call with an HTTP error", e)
+	f.out.reject(rejection{upstreamError(code), e.wait})
 }
 
 // endGRPCStream gives res, whose body has failed with err, a trailer with the gRPC status for that
 // failure. It returns false if the response has to be aborted instead.
-func (x *exchange) endGRPCStream(res *http.Response, err error) bool {
-	if !x.isGRPCStream() || !x.endless {
+func (f *forwarding) endGRPCStream(res *http.Response, err error) bool {
+	if !f.in.isGRPCStream() || !f.endless {
 		return false
 	}
-	switch cause := context.Cause(x.ctx); {
+	switch cause := context.Cause(f.ctx); {
 	case errors.Is(cause, errUploadTooLarge):
-		x.refusal = contract.PayloadTooLarge
+		f.out.errorCode = contract.PayloadTooLarge
 	case cause != nil:
 		return false
-	case x.grpcDeadlinePassed():
-		x.refusal = contract.SyncTimeoutUpgradeAsync
+	case f.in.grpcDeadlinePassed():
+		f.out.errorCode = contract.SyncTimeoutUpgradeAsync
 	default:
-		x.refusal = contract.UpstreamError
-		x.warn("the upstream's response ended unexpectedly", err)
+		f.out.errorCode = contract.UpstreamError
+		f.in.warn("the upstream's response ended unexpectedly", err)
 	}
 	if res.Trailer == nil {
 		res.Trailer = http.Header{}
 	}
-	grpcreply.SetStatus(res.Trailer, x.grpcError(contract.Error{Code: x.refusal}))
+	grpcreply.SetStatus(res.Trailer, f.in.rules.grpcError(contract.Error{Code: f.out.errorCode}))
 	return true
 }
 
-// grpcStatus returns the status that the client has got in a header or trailer, or nil.
-func (x *exchange) grpcStatus() *uint64 {
-	h := x.out.Header()
+// grpcStatusIn returns the status in h, the header of the response with its trailer, or nil.
+func (in *request) grpcStatusIn(h http.Header) *uint64 {
 	code, err := strconv.ParseUint(cmp.Or(h.Get(grpcreply.HeaderStatus), h.Get(http.TrailerPrefix+grpcreply.HeaderStatus)), 10, 32)
-	if x.grpc == grpcreply.None || err != nil {
+	if in.grpc == grpcreply.None || err != nil {
 		return nil
 	}
 	return &code
@@ -144,28 +139,28 @@ var grpcTimeUnits = [...]struct {
 const maxGRPCTimeout = 99_999_999
 
 // grpcTimeLeft returns the time until the call's deadline, and false if it has none.
-func (x *exchange) grpcTimeLeft() (time.Duration, bool) {
-	if x.grpc == grpcreply.None {
+func (in *request) grpcTimeLeft() (time.Duration, bool) {
+	if in.grpc == grpcreply.None {
 		return 0, false
 	}
 	for _, unit := range grpcTimeUnits {
-		if digits, ok := strings.CutSuffix(x.request.Header.Get(headerGRPCTimeout), unit.letter); ok {
+		if digits, ok := strings.CutSuffix(in.http.Header.Get(headerGRPCTimeout), unit.letter); ok {
 			n, err := strconv.ParseUint(digits, 10, 63)
-			return time.Duration(n)*unit.length - time.Since(x.begun), err == nil && n <= uint64(math.MaxInt64/unit.length)
+			return time.Duration(n)*unit.length - time.Since(in.begun), err == nil && n <= uint64(math.MaxInt64/unit.length)
 		}
 	}
 	return 0, false
 }
 
 // grpcDeadlinePassed reports whether the call's deadline is over. gRPC servers then reset the stream.
-func (x *exchange) grpcDeadlinePassed() bool {
-	left, ok := x.grpcTimeLeft()
+func (in *request) grpcDeadlinePassed() bool {
+	left, ok := in.grpcTimeLeft()
 	return ok && left <= 0
 }
 
 // passGRPCDeadline deducts the time that the call has spent in the gateway from the timeout in h.
-func (x *exchange) passGRPCDeadline(h http.Header) {
-	left, ok := x.grpcTimeLeft()
+func (in *request) passGRPCDeadline(h http.Header) {
+	left, ok := in.grpcTimeLeft()
 	if !ok {
 		return
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/testkit/pkitest"
 	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/limiter/contract"
@@ -186,7 +187,7 @@ func wantEcho(t *testing.T, stream grpc.ClientStream, text string) {
 }
 
 func TestGRPCCallsOfEveryKind(t *testing.T) {
-	s := setup{config: func(c *config.Config) { c.Routes = []config.Route{{Pattern: "/", Run: true}} }}
+	s := setup{config: func(c *config.Config) { c.Routes = []route.Rule{{Pattern: "/", Run: true}} }}
 	overH2CAndTLS(t, s, func(t *testing.T, r *grpcRig) {
 		ctx, start := t.Context(), time.Now()
 		var header metadata.MD
@@ -227,7 +228,7 @@ func TestGRPCStatusesOnRealSockets(t *testing.T) {
 }
 
 func TestGRPCCostInATrailer(t *testing.T) {
-	s := setup{config: func(c *config.Config) { c.Routes = []config.Route{{Pattern: "/", Cost: 20, CostHeader: "X-Cost"}} }}
+	s := setup{config: func(c *config.Config) { c.Routes = []route.Rule{{Pattern: "/", Cost: 20, CostHeader: "X-Cost"}} }}
 	overH2CAndTLS(t, s, func(t *testing.T, r *grpcRig) {
 		for _, texts := range [][]string{{"a", "bye"}, {"bye"}} {
 			stream := r.stream(t.Context(), t, pro, texts...)

@@ -23,12 +23,3 @@ func removeConnectionHeaders(h http.Header, connection []string) {
 		delete(h, name)
 	}
 }
-
-// filterTrailer takes the cost out of the upstream's trailer, and removes what is not for the client.
-func (x *exchange) filterTrailer(trailer http.Header) {
-	x.readCost(trailer)
-	x.noteGRPCStatus(trailer)
-	removeOwnHeaders(trailer)
-	x.hideAccount(trailer)
-	removeConnectionHeaders(trailer, x.connection)
-}

@@ -29,20 +29,21 @@ func (r *rules) keyPlacesOf(req *http.Request) keysource.Request {
 	return from
 }
 
-// findHiddenKeys keeps a request from passing as one without a key if the upstream might read a key
+// findHiddenKey keeps a request from passing as one without a key if the upstream might read a key
 // from it. Otherwise any second value would get a revoked key past a public route. If there is one
-// such key and the route is public, the request counts for that key. Any other is rejected.
-func (x *exchange) findHiddenKeys(public bool) {
-	r := x.rules
-	if !x.caller.address || !r.hasCredentials(x.request) {
-		return
+// such key and the route is public, it becomes the request's key. If there is any other, findHiddenKey
+// returns true, and the request must be rejected.
+func (in *request) findHiddenKey(public bool) (hidesKey bool) {
+	r := in.rules
+	if in.key.Text != "" || !r.hasCredentials(in.http) {
+		return false
 	}
-	keys := r.KeyFrom.Candidates(r.keyPlacesOf(x.request), r.KeyPrefixes)
+	keys := r.KeyFrom.Candidates(r.keyPlacesOf(in.http), r.KeyPrefixes)
 	if len(keys) == 1 && public {
-		x.caller = r.callerWithKey(keys[0])
-	} else {
-		x.caller.hidesKey = len(keys) > 0
+		in.key = keys[0]
+		return false
 	}
+	return len(keys) > 0
 }
 
 // secretsOf returns what req has in the places of key_from.
@@ -50,19 +51,14 @@ func (r *rules) secretsOf(req *http.Request) []string {
 	return r.KeyFrom.Secrets(keysource.Request{Header: req.Header, RawQuery: req.URL.RawQuery})
 }
 
-// revealsKey reports whether the request ID that c has chosen for req contains a key. IDs are logged.
-func (r *rules) revealsKey(id string, req *http.Request, c *caller) bool {
+// revealsKey reports whether the ID that the client has chosen for req contains a key. IDs are logged.
+func (r *rules) revealsKey(id string, req *http.Request, key keysource.Key) bool {
 	tells := func(secret string) bool { return contract.TellsKey(id, secret) }
-	isSecret := !c.address && !c.isID
-	return r.keys.InID(id) || isSecret && apikey.Reveals(id, c.key) || tells(c.key) || slices.ContainsFunc(r.secretsOf(req), tells)
-}
-
-// awaitsChallenge reports whether the request may be the first half of basic authentication, in which
-// a client sends its key only after a 401. Such a request isn't counted: with a 429 for its address,
-// the client would never send the key.
-func (x *exchange) awaitsChallenge() bool {
-	return x.caller.address && x.static != nil && x.static.Code == contract.InvalidAPIKey &&
-		x.rules.KeyFrom.Has(keysource.BasicUser, keysource.BasicPassword) && x.request.Header.Get("Authorization") == ""
+	isSecret := key.Text != "" && !key.IsID
+	if key.Text == "" {
+		key.Text = r.addressKeyOf(req)
+	}
+	return r.keys.InID(id) || isSecret && apikey.Reveals(id, key.Text) || tells(key.Text) || slices.ContainsFunc(r.secretsOf(req), tells)
 }
 
 // restoreKeyHeaders gives the upstream the key that was counted, even if the header Connection names its

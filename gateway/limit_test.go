@@ -216,32 +216,12 @@ func TestDirectoryOfTheGatewayNamesTheTier(t *testing.T) {
 	})
 }
 
-func TestWarnsOfAnotherPolicy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, setup{config: func(c *config.Config) {
-			c.Policy, c.Anonymous.Tier, c.Routes = mustParse(t, "tiers: {free: {windows: [{limit: 10}]}}"), "", nil
-		}, node: testPolicy(t, "")})
-		for range 3 {
-			r.request(t, "GET", "/", enterprise, nil)
-		}
-		const warning = "the nodes use a different policy"
-		synctest.Sleep(gateway.PolicyGrace - time.Nanosecond)
-		r.logs.want(t, warning, 0)
-		synctest.Sleep(time.Nanosecond)
-		r.logs.want(t, warning, 1)
-	})
-}
-
 // A node that lost a key's history with --when-lost half decides by half its limit.
-func TestHalvedLimitIsNoOtherPolicy(t *testing.T) {
+func TestHalvedLimitIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{limiter: func(c *client.Client) gateway.Limiter { return halvingLimiter{c} }})
 		if got := r.request(t, "GET", "/", free, nil).number(t, contract.HeaderLimit); got != 5 {
 			t.Fatalf("limit is %d, want 5", got)
-		}
-		synctest.Sleep(gateway.PolicyGrace)
-		if n := r.logs.count("the nodes use a different policy"); n != 0 {
-			t.Errorf("warned %d times", n)
 		}
 	})
 }

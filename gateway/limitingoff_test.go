@@ -12,6 +12,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -35,8 +36,8 @@ func TestLimitingOffRemovesOnlyLimits(t *testing.T) {
 			config: func(c *config.Config) {
 				c.LimitingOff, c.UpstreamKey, c.CORS.Origins = true, upstreamKey, []string{"*"}
 				c.Routes = append(c.Routes,
-					config.Route{Pattern: "/team", Tiers: []string{"team"}},
-					config.Route{Pattern: "/priced", Cost: 5000, CostHeader: "X-Cost"})
+					route.Rule{Pattern: "/team", Tiers: []string{"team"}},
+					route.Rule{Pattern: "/priced", Cost: 5000, CostHeader: "X-Cost"})
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) {
 				body, _ := io.ReadAll(r.Body)

@@ -78,7 +78,6 @@ func TestLookedUpKeyFollowsItsEntry(t *testing.T) {
 		change("")
 		r.post(t, "/", customer, "").wantError(t, contract.InvalidAPIKey)
 
-		r.logs.want(t, "the nodes use a different policy", 0)
 		if strings.Contains(r.logs.String(), customer) {
 			t.Errorf("the log has the key:\n%s", r.logs)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // Keys that only the application can know.
@@ -62,9 +63,9 @@ func newLookupRig(t *testing.T, s setup, fields, extra string) *lookupRig {
 	s.config = func(c *config.Config) {
 		c.Policy, c.Fail = lookupPolicy(t, r.app.Serve(t, listen(t, s.network)), fields, extra), client.FailOpen
 		c.Routes = append(c.Routes,
-			config.Route{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"},
-			config.Route{Pattern: "/search", Meters: map[string]uint32{"search": 1}},
-			config.Route{Pattern: "/unlimited", Unlimited: true},
+			route.Rule{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"},
+			route.Rule{Pattern: "/search", Meters: map[string]uint32{"search": 1}},
+			route.Rule{Pattern: "/unlimited", Unlimited: true},
 		)
 		c.Routes[1].Tiers = []string{"pro"}
 		if change != nil {

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -119,7 +120,7 @@ func TestTheFileOfTheUpstreamsKey(t *testing.T) {
 
 func TestTheFieldsOfMetersAndModels(t *testing.T) {
 	c, err := loadWithKey(t, "routes: [{pattern: /, api: openai, usage: tokens, meters: {search: 2}, cost: 0, errors: pass, host: keep}]", "k")
-	want := []config.Route{{Pattern: "/", API: "openai", Usage: "tokens", Meters: map[string]uint32{"search": 2}, MetersOnly: true, PassErrors: true, KeepHost: true}}
+	want := []route.Rule{{Pattern: "/", API: "openai", Usage: "tokens", Meters: map[string]uint32{"search": 2}, MetersOnly: true, PassErrors: true, KeepHost: true}}
 	if err != nil || !reflect.DeepEqual(c.Routes, want) {
 		t.Fatalf("%+v, %v", c.Routes, err)
 	}
@@ -167,7 +168,7 @@ func TestAMisspelledMeterOfATierIsAMistake(t *testing.T) {
 	for meters, want := range map[string]bool{"token: [{limit: 9}]": true, "tokens: [{limit: 9}], search: [{limit: 9}]": false, "": false} {
 		c := config.Default()
 		c.Policy = mustParse(t, "tiers: {anonymous: {windows: [{limit: 1}], meters: {"+meters+"}}, pro: {windows: [{limit: 1}], meters: {tokens: [{limit: 9}]}}}\ndefault_tier: anonymous")
-		c.Routes = []config.Route{{Pattern: "/x", Meters: map[string]uint32{"tokens": 1}}}
+		c.Routes = []route.Rule{{Pattern: "/x", Meters: map[string]uint32{"tokens": 1}}}
 		if got := strings.Contains(fmt.Sprint(c.Mistakes()), "[tier anonymous has token lacks tokens]"); got != want || !want && strings.Contains(fmt.Sprint(c.Mistakes()), "misspelled") {
 			t.Errorf("%s: %v", meters, c.Mistakes())
 		}

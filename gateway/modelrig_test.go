@@ -11,6 +11,7 @@ import (
 	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 const (
@@ -51,7 +52,7 @@ keys:
 	change := s.config
 	s.node, s.config = p, func(c *config.Config) {
 		c.Policy = p
-		c.Routes = []config.Route{
+		c.Routes = []route.Rule{
 			{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens", Run: true},
 			{Pattern: "/v1/messages", API: modelapi.Anthropic, Usage: "tokens"},
 			{Pattern: "/v1/models", API: modelapi.OpenAI},

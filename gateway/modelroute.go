@@ -11,16 +11,16 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/admit"
-	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/internal/budget"
 	"github.com/overten/sluice/gateway/internal/tokens"
 	"github.com/overten/sluice/gateway/metrics"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// This file adapts package tokens to the inspector interface. It takes from the exchange what token
+// This file adapts package tokens to the inspector interface. It takes from the request what token
 // accounting needs, and applies the results.
 
 // inspectors has what the inspectors of all requests share.
@@ -34,28 +34,25 @@ func (g *Gateway) newInspectors() inspectors {
 	return inspectors{memory, tokens.NewAccountant(memory, tokens.Hooks{Warn: g.warn, Settled: g.metrics.Settled})}
 }
 
-// inspect sets x.inspector for a POST on a route with Usage, and reads the prompt, which may take up
-// to the sync ceiling. It returns an error for the client if the request must be rejected. If it
-// stopped reading because the nodes deny the key any request, it returns their decision too.
-func (x *exchange) inspect() (refusal *contract.Error, denial *client.Decision) {
-	priced := x.rules.prices != nil
+// inspectorOf returns an inspector for a POST on a route with Usage, and otherwise nil. It returns an
+// error for the client if the request would use a model without being priced.
+func inspectorOf(in *request, m *match) (inspector, *contract.Error) {
+	priced, isPost := in.rules.prices != nil, in.http.Method == http.MethodPost
 	switch {
-	case x.route.Usage == "":
+	case m.rule.Usage == "":
 		return nil, nil
-	case x.request.Method != http.MethodPost && priced:
-		return unpricedMethod(x.request), nil
-	case x.request.Method != http.MethodPost, x.unlimited() && !priced: // models are restricted even while limiting is off
+	case !isPost && priced:
+		return nil, unpricedMethod(in.http)
+	case !isPost, m.unlimited(in.rules) && !priced: // models are restricted even while limiting is off
 		return nil, nil
 	}
-	m := newModelCall(x)
-	x.inspector = m // before reading, so that end frees the prompt even after a panic
-	return m.readPrompt()
+	return newModelCall(in, m), nil
 }
 
 // unpricedMethod returns an error if r, which is no POST, could still reach a model: through a
 // WebSocket, with a body, or at an upstream that takes the method from a header.
 func unpricedMethod(r *http.Request) *contract.Error {
-	if r.ContentLength == 0 && r.Header.Get("Upgrade") == "" && len(config.MethodOverrides(r.Header)) == 0 {
+	if r.ContentLength == 0 && r.Header.Get("Upgrade") == "" && len(route.MethodOverrides(r.Header)) == 0 {
 		return nil
 	}
 	return &contract.Error{
@@ -66,62 +63,61 @@ func unpricedMethod(r *http.Request) *contract.Error {
 
 // A modelCall is the inspector of a request to a model.
 type modelCall struct {
-	exchange *exchange
-	call     *tokens.Call
+	in    *request
+	match *match
+	call  *tokens.Call
 }
 
-func newModelCall(x *exchange) *modelCall {
-	route := tokens.Route{
-		Pattern: x.route.Pattern, Meter: x.route.Usage, PlainMeter: x.route.PlainUsage,
-		MaxAnswerReservation: x.route.MaxAnswerReservation, Prices: x.rules.prices,
-		Unlimited: x.unlimited(), UploadTimeout: x.rules.SyncCeiling,
+func newModelCall(in *request, m *match) *modelCall {
+	rule, c := m.rule, &m.caller
+	settings := tokens.Route{
+		Pattern: rule.Pattern, Meter: rule.Usage, PlainMeter: rule.PlainUsage,
+		MaxAnswerReservation: rule.MaxAnswerReservation, Prices: in.rules.prices,
+		Unlimited: m.unlimited(in.rules), UploadTimeout: in.rules.SyncCeiling,
 	}
 	caller := tokens.Caller{
-		Key: x.caller.key, MemoryOwner: x.caller.key, Tiers: x.caller.tiers(), TierOwner: x.caller.tierOwner(),
-		MaxBody: x.caller.maxBody(), RequestID: x.id, Redact: x.redact,
+		Key: c.Key, MemoryOwner: c.Key, Tiers: c.Tiers(), TierOwner: c.tierOwner(),
+		MaxBody: c.maxBody(), RequestID: in.id, Redact: in.redact,
 	}
-	if x.caller.named == "" || x.caller.isUnverified() {
+	if c.TierName == "" || c.IsUnverified() {
 		// Neither the policy nor the application knows the key, and a client can invent any number of those.
-		caller.MemoryOwner = x.rules.addressKeyOf(x.request)
+		caller.MemoryOwner = in.addressKey()
 	}
-	return &modelCall{x, x.gateway.inspectors.accountant.NewCall(route, caller)}
+	return &modelCall{in, m, in.gateway.inspectors.accountant.NewCall(settings, caller)}
 }
 
-// readPrompt has the results of inspect. It also prepares the request and its connection for what is
-// left of the body.
-func (m *modelCall) readPrompt() (*contract.Error, *client.Decision) {
-	x := m.exchange
-	read := m.call.ReadPrompt(x.request, http.NewResponseController(x.out), m.checkKey)
+// read reads the prompt, and prepares the request and its connection for what is left of the body.
+func (m *modelCall) read(conn *response) reading {
+	in := m.in
+	read := m.call.ReadPrompt(in.http, http.NewResponseController(conn), m.checkKey)
 	if read.Err != nil {
 		if errors.Is(read.Err, tokens.ErrEvicted) || errors.Is(read.Err, os.ErrDeadlineExceeded) {
 			// net/http takes an interrupted read for a client that has gone, but this one gets an error.
-			x.request = x.request.WithContext(context.WithoutCancel(x.request.Context()))
+			in.http = in.http.WithContext(context.WithoutCancel(in.http.Context()))
 		}
 		if !errors.Is(read.Err, tokens.ErrDenied) { // after a denial the rest is discarded
-			httpbody.Abandon(x.out, x.request)
+			httpbody.Abandon(conn, in.http)
 		}
-		return cmp.Or(read.Refusal, uploadRefusal(read.Err)), read.Denial
+		return reading{rejection: cmp.Or(read.Refusal, uploadRefusal(read.Err)), denial: read.Denial}
 	}
-	x.bufferedBytes = int64(read.Bytes)
 	if read.Buffered {
-		x.request.Body = http.NoBody
+		in.http.Body = http.NoBody
 	}
-	if format, ok := x.api.(*modelFormat); ok && read.Refusal == nil {
+	if format, ok := m.match.api.(*modelFormat); ok && read.Refusal == nil {
 		format.weighted, format.model = m.call.Weighted(), m.call.ModelMeters()
 	}
-	return read.Refusal, nil
+	return reading{bytes: int64(read.Bytes), rejection: read.Refusal}
 }
 
 // checkKey returns the nodes' decision if they deny the key any request, and otherwise nil. It takes
 // nothing from a limit.
 func (m *modelCall) checkKey() *client.Decision {
-	x := m.exchange
-	if x.caller.address || x.route.MetersOnly || x.unlimited() {
+	in, c := m.in, &m.match.caller
+	if c.Anonymous || m.match.rule.MetersOnly || m.match.unlimited(in.rules) {
 		return nil
 	}
-	peek := x.callersRequest()
-	peek.Cost, peek.Also = 0, nil
-	if v, _ := admit.Admit(x.request.Context(), x.gateway.limiter, peek); v.Err == nil && v.Decided && !v.Allowed {
+	peek := callFor(&route.Limits{Own: c.Own()}, in.rules)
+	if v, _ := admit.Admit(in.http.Context(), in.gateway.limiter, peek); v.Err == nil && v.Decided && !v.Allowed {
 		return &v.Decision
 	}
 	return nil
@@ -129,9 +125,7 @@ func (m *modelCall) checkKey() *client.Decision {
 
 func (m *modelCall) reserve(req admit.Request) admit.Request {
 	m.call.Reserve(&req)
-	if m.exchange.route.MetersOnly && req.Tokens != nil { // a free model counts as a request, or nothing would limit it
-		req.Cost = 0
-	}
+	req.Cost = m.match.rule.Price(req.Tokens != nil).Cost // a free model reserves no tokens
 	return req
 }
 
@@ -143,27 +137,23 @@ func (m *modelCall) send(transport http.RoundTripper, r *http.Request) (*http.Re
 	return m.call.Send(transport, r)
 }
 
-func (m *modelCall) rewind(rest io.ReadCloser) io.ReadCloser { return m.call.Rewind(rest) }
-func (m *modelCall) evicted() bool                           { return m.call.Evicted() }
-func (m *modelCall) watch(res *http.Response)                { m.call.Watch(res, m.exchange.ticket) }
-func (m *modelCall) complete() bool                          { return m.call.Complete() }
-func (m *modelCall) close()                                  { m.call.Close() }
+func (m *modelCall) rewind(rest io.ReadCloser) io.ReadCloser   { return m.call.Rewind(rest) }
+func (m *modelCall) evicted() bool                             { return m.call.Evicted() }
+func (m *modelCall) watch(res *http.Response, t *admit.Ticket) { m.call.Watch(res, t) }
+func (m *modelCall) complete() bool                            { return m.call.Complete() }
+func (m *modelCall) close()                                    { m.call.Close() }
 
-func (m *modelCall) count() {
-	x := m.exchange
-	m.call.Count(x.ticket, tokens.Ending{
-		TimedOut:  x.ctx != nil && errors.Is(context.Cause(x.ctx), errCeiling),
-		Abandoned: x.connected.Load() && x.upstreamStatus == 0 && x.clientLeft(),
-	})
+func (m *modelCall) count(ticket *admit.Ticket, d delivery) {
+	m.call.Count(ticket, tokens.Ending{TimedOut: d.timedOut, Abandoned: d.reached && d.upstreamStatus == 0 && d.clientLeft})
 }
 
 // An inspection is an inspector's part of a line in the access log.
 type inspection = tokens.Report
 
 func (m *modelCall) describe() inspection {
-	x, report := m.exchange, m.call.Report()
+	report := m.call.Report()
 	if report.Model != "" {
-		report.Model = x.redact(withoutCutKey(report.Model, x.caller.key))
+		report.Model = m.in.redact(withoutCutKey(report.Model, m.match.caller.Key))
 	}
 	return report
 }

@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,11 +14,12 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 // withoutPolicy returns a rig whose node has the policy text, and whose gateway has no policy file.
-func withoutPolicy(t *testing.T, text string, s setup, routes ...config.Route) *rig {
+func withoutPolicy(t *testing.T, text string, s setup, routes ...route.Rule) *rig {
 	t.Helper()
 	change := s.config
 	s.node, s.config = mustParse(t, text), func(c *config.Config) {
@@ -30,15 +30,6 @@ func withoutPolicy(t *testing.T, text string, s setup, routes ...config.Route) *
 	}
 	s.upstream = replying(200, "{}")
 	return newRig(t, s)
-}
-
-// olderNodes leaves out of decisions what nodes of 0.3.0 don't send.
-type olderNodes struct{ gateway.Limiter }
-
-func (l olderNodes) Check(ctx context.Context, req client.CheckRequest) (client.Decision, error) {
-	d, err := l.Limiter.Check(ctx, req)
-	d.MaxBody, d.TierMeters = 0, nil
-	return d, err
 }
 
 func TestTheTierOfAddresses(t *testing.T) {
@@ -63,7 +54,7 @@ func TestTheTierOfAddresses(t *testing.T) {
 					if config.Anonymous.Tier = c.named; hasPolicy {
 						config.Policy = mustParse(t, text)
 					}
-				}}, config.Route{Pattern: "/", Public: true})
+				}}, route.Rule{Pattern: "/", Public: true})
 				for i := range int64(2) {
 					res := r.request(t, "GET", "/", "", nil)
 					if limit, left := res.number(t, contract.HeaderLimit), res.number(t, contract.HeaderRemaining); res.status != 200 || limit != c.want || left != limit-1-i {
@@ -93,7 +84,7 @@ func TestTheTierProCanBeRenamed(t *testing.T) {
 func TestMaxBodyComesFromTheNodes(t *testing.T) {
 	text := "tiers: {free: {windows: [{limit: 10}], meters: {tokens: [{limit: 1000000000}]}}, " +
 		"small: {windows: [{limit: 50}], max_body: 1KiB, meters: {tokens: [{limit: 1000}]}}}\ndefault_tier: free\nkeys:\n" + listed(pro, "small")
-	routes := []config.Route{{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"}, {Pattern: "/report", Cost: 5, CostHeader: "X-Cost"}}
+	routes := []route.Rule{{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"}, {Pattern: "/report", Cost: 5, CostHeader: "X-Cost"}}
 	chunked := func(size int) io.Reader {
 		return io.MultiReader(strings.NewReader(chat + strings.Repeat(" ", size-len(chat))))
 	}
@@ -120,22 +111,17 @@ func TestMaxBodyComesFromTheNodes(t *testing.T) {
 
 func TestUsageRouteWithoutAPolicy(t *testing.T) {
 	const text = "tiers: {business: {windows: [{limit: 600}], meters: {search: [{limit: 7}], tokens: [{limit: 9}]}}}"
-	routes := []config.Route{
+	routes := []route.Rule{
 		{Pattern: "GET " + usagePath, ShowUsage: true},
 		{Pattern: "/search", Meters: map[string]uint32{"search": 2}}, {Pattern: "/typo", Meters: map[string]uint32{"absent": 1}},
 	}
-	for want, s := range map[string]setup{
-		"map[search:[{7 2 5}] tokens:[{9 0 9}]]": {},
-		"map[search:[{7 2 5}]]":                  {limiter: func(c *client.Client) gateway.Limiter { return olderNodes{c} }},
-	} {
-		runInBubble(t, want, func(t *testing.T) {
-			r := withoutPolicy(t, text, s, routes...)
-			r.request(t, "GET", "/search", free, nil)
-			if u := r.usage(t, free); fmt.Sprint(u.Meters) != want || fmt.Sprint(u.Windows) != "[{600 1 599}]" {
-				t.Errorf("got %+v", u)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := withoutPolicy(t, text, setup{}, routes...)
+		r.request(t, "GET", "/search", free, nil)
+		if u := r.usage(t, free); fmt.Sprint(u.Meters) != "map[search:[{7 2 5}] tokens:[{9 0 9}]]" || fmt.Sprint(u.Windows) != "[{600 1 599}]" {
+			t.Errorf("got %+v", u)
+		}
+	})
 }
 
 func TestNoLimitIsInventedForHeaders(t *testing.T) {
@@ -144,9 +130,8 @@ func TestNoLimitIsInventedForHeaders(t *testing.T) {
 		r := withoutPolicy(t, "tiers: {business: {windows: [{limit: 600}]}}", setup{limiter: func(c *client.Client) gateway.Limiter {
 			limiter.Limiter = c
 			return &limiter
-		}}, config.Route{Pattern: "/v1/models", API: modelapi.OpenAI})
+		}}, route.Rule{Pattern: "/v1/models", API: modelapi.OpenAI})
 		r.request(t, "GET", "/", pro, nil)
-		r.logs.want(t, "the nodes have a policy file and this gateway has none", 1)
 		limiter.err = client.ErrUndecided
 		if res := r.request(t, "GET", "/", pro, nil); res.status != 503 || res.number(t, contract.HeaderLimit) != 600 {
 			t.Errorf("a known key gets %d %v", res.status, res.header)
@@ -163,7 +148,7 @@ func TestNoLimitIsInventedForHeaders(t *testing.T) {
 func TestNoBuiltInTierShowsWithoutAPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := withoutPolicy(t, "tiers: {business: {windows: [{limit: 10, per: 1h}]}}", setup{config: func(c *config.Config) { c.CORS.Origins = []string{"*"} }},
-			config.Route{Pattern: "/v1/models", API: modelapi.OpenAI, Cost: 10}, config.Route{Pattern: "/report", Cost: 2000})
+			route.Rule{Pattern: "/v1/models", API: modelapi.OpenAI, Cost: 10}, route.Rule{Pattern: "/report", Cost: 2000})
 		r.logs.want(t, "a route costs more", 0)
 		r.request(t, "GET", "/v1/models", free, nil)
 		if res := r.request(t, "GET", "/v1/models", free, nil); res.status != 429 || strings.Contains(string(res.body), "a minute") {
@@ -179,7 +164,7 @@ func TestNoBuiltInTierShowsWithoutAPolicy(t *testing.T) {
 
 func TestTiersOfARouteNeedAPolicy(t *testing.T) {
 	c := config.Default()
-	c.Policy, c.Routes = policy.Default(), []config.Route{{Pattern: "/", Tiers: []string{"free"}}}
+	c.Policy, c.Routes = policy.Default(), []route.Rule{{Pattern: "/", Tiers: []string{"free"}}}
 	if got := fmt.Sprint(c.Mistakes()); !strings.Contains(got, "tiers does not restrict a route") {
 		t.Errorf("the mistakes are %s", got)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -68,7 +69,7 @@ func forListedAndLookedUp(t *testing.T, s setup, test func(*testing.T, *rig)) {
 			s.network = newMemoryNetwork(t)
 			s.config = func(c *config.Config) {
 				c.Policy = organizationPolicy(t, s.network, listed)
-				c.Routes = []config.Route{
+				c.Routes = []route.Rule{
 					{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"},
 					{Pattern: "/v1/models", API: modelapi.OpenAI},
 					{Pattern: "/run", Run: true, Cost: 2, Meters: map[string]uint32{"tokens": 50}},
@@ -130,7 +131,6 @@ func TestAKeyWithOnlyItsOrganizationsLimits(t *testing.T) {
 		if line.Customer != "anna" || line.Organization != "acme" || !maps.Equal(line.Units, want) || !maps.Equal(line.OrganizationUnits, want) {
 			t.Errorf("logged %s", line.text)
 		}
-		r.logs.want(t, "the nodes use a different policy", 0)
 	})
 }
 
@@ -200,7 +200,7 @@ func TestARequestThatNeverReachesTheUpstreamCostsNothing(t *testing.T) {
 			runInBubble(t, path+" "+when, func(t *testing.T) {
 				ctx, leave := context.WithCancel(t.Context())
 				s := setup{config: func(c *config.Config) {
-					c.Routes = append(c.Routes, config.Route{Pattern: "/job", Cost: 5, CostHeader: "X-Cost", Meters: map[string]uint32{"tokens": 50}})
+					c.Routes = append(c.Routes, route.Rule{Pattern: "/job", Cost: 5, CostHeader: "X-Cost", Meters: map[string]uint32{"tokens": 50}})
 					addUsageRoute(c)
 				}}
 				if when == "after its admission" {
@@ -242,7 +242,7 @@ func (r *rig) wantNothingCounted(t *testing.T, req *http.Request) {
 
 func TestMistakesConcernTheTierOfAKeysOrganization(t *testing.T) {
 	c := config.Default()
-	c.Anonymous.Tier, c.Routes = "team", []config.Route{{Pattern: "/", Cost: 5}}
+	c.Anonymous.Tier, c.Routes = "team", []route.Rule{{Pattern: "/", Cost: 5}}
 	c.Policy = mustParse(t, `
 tiers: {team: {windows: [{limit: 4}]}}
 require_known_keys: true

@@ -10,6 +10,7 @@ import (
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // The node's application never responds, so the node can only have the quota from the gateway.
@@ -35,7 +36,7 @@ organizations: {listed: {tier: month}}
 			s.node = mustParse(t, file+"key_lookup: {url: '"+nodeApp.Serve(t, listen(t, s.network))+"'}")
 			s.config = func(c *config.Config) {
 				c.Policy = mustParse(t, file+"key_lookup: {ttl: 1s, url: '"+app.Serve(t, listen(t, s.network))+"'}")
-				c.Routes = []config.Route{{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"}, {Pattern: "/run", Run: true}}
+				c.Routes = []route.Rule{{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"}, {Pattern: "/run", Run: true}}
 				addUsageRoute(c)
 			}
 			r := newRig(t, s)
@@ -56,7 +57,6 @@ organizations: {listed: {tier: month}}
 			if tokens := u.Meters["tokens"][0]; u.Windows[0].Limit != 9 || tokens.Limit != 5000 || tokens.Used != 42 {
 				t.Errorf("usage: %+v", u)
 			}
-			r.logs.want(t, "the nodes use a different policy", 0)
 		})
 	}
 }

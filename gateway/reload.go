@@ -13,9 +13,6 @@ import (
 	"github.com/overten/sluice/internal/configfile/filewatch"
 )
 
-// policyGrace is how long a node and a gateway may take to read the same new policy.
-const policyGrace = 4 * filewatch.Interval
-
 // Follow reads the configuration again, and applies it, whenever file or one that it names has changed, and at each
 // signal from hangups. It blocks until ctx ends. Run only one at a time. file is the one that the gateway was started with, or
 // nil if there is none; then Follow only logs the signals.
@@ -24,6 +21,7 @@ const policyGrace = 4 * filewatch.Interval
 // still switches limiting off if asked to. Limiter, Fail, Allowance, Timeout and UpstreamProxy cannot change.
 // In-flight requests keep the configuration that they began with, and counts are kept.
 func (g *Gateway) Follow(ctx context.Context, file *config.File, hangups <-chan os.Signal) {
+	r := reloader{g, file}
 	ticker := time.NewTicker(filewatch.Interval)
 	defer ticker.Stop()
 	reminder := time.NewTicker(remindEvery)
@@ -33,31 +31,35 @@ func (g *Gateway) Follow(ctx context.Context, file *config.File, hangups <-chan 
 		case <-ctx.Done():
 			return
 		case <-hangups:
-			g.reloadOnHangup(file)
+			if file == nil {
+				g.log.Info("SIGHUP: nothing to reload, because the gateway was started without --config")
+			}
+			_ = g.Reload(file) // the errors are logged
 		case <-reminder.C:
-			g.warnWhileOff()
+			r.warnWhileOff()
 		case <-ticker.C:
 			if file != nil {
-				g.reloadChanged(file)
+				r.reloadChanged()
 			}
 		}
 	}
 }
 
-func (g *Gateway) reloadOnHangup(file *config.File) {
-	if file == nil {
-		g.log.Info("SIGHUP: nothing to reload, because the gateway was started without --config")
-	}
-	_ = g.Reload(file) // the errors are logged
-}
-
 // Reload reads the configuration and the files that it names now, and logs and returns why any were rejected. file is
 // the one that Follow has.
 func (g *Gateway) Reload(file *config.File) error {
-	return errors.Join(g.reloadConfig(file), g.reloadLookupFiles())
+	r := reloader{g, file}
+	return errors.Join(r.reloadConfig(), r.reloadLookupFiles())
 }
 
-func (g *Gateway) reloadConfig(file *config.File) error {
+// A reloader applies a gateway's files while it runs.
+type reloader struct {
+	gateway *Gateway
+	file    *config.File // nil: the gateway has none
+}
+
+func (r reloader) reloadConfig() error {
+	g, file := r.gateway, r.file
 	if file == nil {
 		return nil
 	}
@@ -67,7 +69,7 @@ func (g *Gateway) reloadConfig(file *config.File) error {
 		g.log.Warn("cannot reload the configuration, because it was read from a pipe")
 		return nil
 	}
-	if err := g.apply(file.Load()); err != nil {
+	if err := r.apply(file.Load()); err != nil {
 		return fmt.Errorf("the gateway rejected its configuration and is keeping the previous one: %w", err)
 	}
 	return nil
@@ -75,7 +77,8 @@ func (g *Gateway) reloadConfig(file *config.File) error {
 
 // reloadChanged reads and applies the file if it has changed. If the file cannot be read several times in a row for the
 // same reason, only the first time is logged and counted.
-func (g *Gateway) reloadChanged(file *config.File) {
+func (r reloader) reloadChanged() {
+	g, file := r.gateway, r.file
 	g.reloading.Lock()
 	defer g.reloading.Unlock()
 	if !file.Changed() {
@@ -84,14 +87,15 @@ func (g *Gateway) reloadChanged(file *config.File) {
 	before := file.ReadFailure()
 	cfg, err := file.Load()
 	if err == nil || before == "" || file.ReadFailure() != before {
-		_ = g.apply(cfg, err) // the error is logged
+		_ = r.apply(cfg, err) // the error is logged
 	}
 }
 
 // apply makes cfg the configuration for new requests. If err is not nil or cfg is invalid, the old configuration stays. apply
 // logs and counts what it did, and returns why it rejected cfg. cfg and err are the results of config.File.Load. The fields of KeepFixed keep their old
 // values, with a warning if they differ. Calls must not overlap.
-func (g *Gateway) apply(cfg config.Config, err error) error {
+func (r reloader) apply(cfg config.Config, err error) error {
+	g := r.gateway
 	old := g.rules.Load()
 	var kept []string
 	if err == nil {
@@ -99,12 +103,11 @@ func (g *Gateway) apply(cfg config.Config, err error) error {
 		if cfg.Same(&old.Config) {
 			g.metrics.Reloaded(policymetrics.Unchanged)
 			g.log.Info("configuration unchanged", "policy", cfg.Policy.Fingerprint())
-			g.warnKept(kept)
+			r.warnKept(kept)
 			return nil
 		}
 		var next *rules
-		if next, err = g.newRules(cfg, old); err == nil {
-			next.settled = time.Now().Add(policyGrace)
+		if next, err = newRules(cfg, old); err == nil {
 			g.setRules(next)
 			g.metrics.Reloaded(policymetrics.Applied)
 			g.log.Info("configuration reloaded", "routes", len(cfg.Routes),
@@ -116,7 +119,7 @@ func (g *Gateway) apply(cfg config.Config, err error) error {
 				g.log.Info("limiting is on again")
 			}
 			g.warnOfMistakes(&next.Config)
-			g.warnKept(kept)
+			r.warnKept(kept)
 			return nil
 		}
 	}
@@ -127,7 +130,7 @@ func (g *Gateway) apply(cfg config.Config, err error) error {
 		next := *old
 		next.LimitingOff = true
 		g.setRules(&next)
-		g.warnWhileOff()
+		r.warnWhileOff()
 	}
 	return err
 }
@@ -135,14 +138,25 @@ func (g *Gateway) apply(cfg config.Config, err error) error {
 // remindEvery is how often the log repeats that limiting is off.
 const remindEvery = time.Minute
 
-func (g *Gateway) warnWhileOff() {
-	if g.rules.Load().LimitingOff {
+func (r reloader) warnWhileOff() {
+	if g := r.gateway; g.rules.Load().LimitingOff {
 		g.log.Warn(config.LimitingOffWarning)
 	}
 }
 
-func (g *Gateway) warnKept(fields []string) {
+func (r reloader) warnKept(fields []string) {
 	if len(fields) > 0 {
-		g.log.Warn("some changed settings keep their previous values until you restart the gateway", "fields", strings.Join(fields, ", "))
+		r.gateway.log.Warn("some changed settings keep their previous values until you restart the gateway", "fields", strings.Join(fields, ", "))
 	}
+}
+
+// reloadLookupFiles reads the token and the CA for key lookups at once.
+func (r reloader) reloadLookupFiles() error {
+	g := r.gateway
+	err := g.lookups.Reload()
+	if err == nil {
+		return nil
+	}
+	g.log.Error("rejected the token file or CA file for key lookups, keeping the previous version", "error", err.Error())
+	return fmt.Errorf("the gateway rejected the token file or CA file for key lookups and is keeping the previous version: %w", err)
 }

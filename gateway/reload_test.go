@@ -17,6 +17,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/configfile/filewatch"
 	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter/contract"
@@ -188,7 +189,7 @@ func TestUnlimitedRoute(t *testing.T) {
 		r := newRig(t, setup{
 			limiter: func(*client.Client) gateway.Limiter { return down.Client() },
 			config: func(c *config.Config) {
-				c.Routes = []config.Route{
+				c.Routes = []route.Rule{
 					{Pattern: "GET /health", Public: true, Unlimited: true},
 					{Pattern: "GET /mine", Unlimited: true, Tiers: []string{"pro"}},
 				}

@@ -37,7 +37,8 @@ var reportedFaults = map[secure.FaultKind]gatewayv1.CredentialFault{
 }
 
 // A Reporter tells a node about the problems of a gateway's key lookups and credentials, so that
-// sluice status shows them. It sends nothing while there are none.
+// sluice status shows them. It sends nothing while there are none. It also compares the gateway's
+// policy with the node's.
 type Reporter struct {
 	Name string // identifies the gateway to operators
 
@@ -78,16 +79,18 @@ func (r *Reporter) Run(ctx context.Context, g *Gateway) {
 	}
 }
 
-// send ignores errors. The problem is in the gateway's own log and metrics, the report is repeated
-// soon, and nodes of 0.2.0 don't have the service.
-func (r *Reporter) send(ctx context.Context, report *gatewayv1.ReportProblemRequest) {
-	conn := r.conn.Load()
-	if conn == nil {
-		return
+// call calls the node that the client watches, if there is one.
+func (r *Reporter) call(ctx context.Context, do func(context.Context, gatewayv1.GatewayServiceClient)) {
+	if conn := r.conn.Load(); conn != nil {
+		ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+		defer cancel()
+		do(ctx, gatewayv1.NewGatewayServiceClient(conn))
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	_, _ = gatewayv1.NewGatewayServiceClient(conn).ReportProblem(ctx, report)
+}
+
+// send ignores errors. The problem is in the gateway's own log and metrics, and the report is repeated soon.
+func (r *Reporter) send(ctx context.Context, report *gatewayv1.ReportProblemRequest) {
+	r.call(ctx, func(ctx context.Context, node gatewayv1.GatewayServiceClient) { _, _ = node.ReportProblem(ctx, report) })
 }
 
 // RunCredentials reports the faults in the conditions that inspect returns, until ctx ends.
@@ -110,16 +113,11 @@ func (r *Reporter) RunCredentials(ctx context.Context, inspect func() []secure.C
 	}
 }
 
-// sendFault ignores errors, as send does. Nodes of 0.3.0 don't have the method.
+// sendFault ignores errors, as send does.
 func (r *Reporter) sendFault(ctx context.Context, kind secure.FaultKind, text string) {
-	conn := r.conn.Load()
-	if conn == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	_, _ = gatewayv1.NewGatewayServiceClient(conn).ReportCredentials(ctx, &gatewayv1.ReportCredentialsRequest{
-		Gateway: r.Name, Fault: reportedFaults[kind], Text: strings.ToValidUTF8(text, "?"),
+	report := &gatewayv1.ReportCredentialsRequest{Gateway: r.Name, Fault: reportedFaults[kind], Text: strings.ToValidUTF8(text, "?")}
+	r.call(ctx, func(ctx context.Context, node gatewayv1.GatewayServiceClient) {
+		_, _ = node.ReportCredentials(ctx, report)
 	})
 }
 

@@ -16,8 +16,8 @@ import (
 	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 )
 
-// watchReports starts a reporter for r's gateway, and returns the reports that it sends. Like a node
-// of 0.2.0, the rig's node has no service for them.
+// watchReports starts a reporter for r's gateway, and returns the reports that it sends. The
+// rig's node has no service for them.
 func watchReports(t *testing.T, r *lookupRig) <-chan *gatewayv1.ReportProblemRequest {
 	reports := make(chan *gatewayv1.ReportProblemRequest, 1000)
 	record := func(ctx context.Context, method string, req, resp any, conn *grpc.ClientConn, next grpc.UnaryInvoker, options ...grpc.CallOption) error {

@@ -28,7 +28,7 @@ type response struct {
 	upload *upload         // the body of a forwarded request; nil: there is none
 	ctx    context.Context // of the call of the upstream, once the request is forwarded
 
-	hideAccount func(http.Header) // see exchange.hideAccount; set once the request is forwarded
+	hideAccount func(http.Header) // see rules.hideAccount; set once the request is forwarded
 
 	// For keepFromOthers.
 	public     bool   // the request needs no key
@@ -41,6 +41,15 @@ type response struct {
 	http10     bool   // the client speaks HTTP/1.0, which has no informational responses
 	http2      bool
 	statusOnly bool // the response is a gRPC status in a single frame of HTTP/2, so it must not be flushed
+}
+
+// newResponse returns the response to in, which is written to w.
+func newResponse(w http.ResponseWriter, in *request) response {
+	r := in.http
+	return response{
+		ResponseWriter: w, cors: in.rules.CORS, origin: r.Header.Get("Origin"),
+		last: in.gateway.ending.Load() && r.Header.Get("Upgrade") == "", http10: !r.ProtoAtLeast(1, 1), http2: r.ProtoMajor == 2,
+	}
 }
 
 // Unwrap returns the client's writer, for http.ResponseController.
@@ -71,7 +80,7 @@ func (w *response) WriteHeader(status int) {
 		}
 		if w.upload != nil && !w.upload.complete.Load() {
 			w.upload.askClient()
-			httpbody.Abandon(w, w.upload.exchange.request) // the rest of the upload must not be read as a request
+			httpbody.Abandon(w, w.upload.call.in.http) // the rest of the upload must not be read as a request
 		}
 	}
 	w.ResponseWriter.WriteHeader(status)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
@@ -63,7 +64,7 @@ func (s *closingServer) start(t *testing.T, protocol string) *rig {
 	}
 	startOver(server, protocol)
 	r := newRig(t, setup{network: network, at: server.URL, config: func(c *config.Config) {
-		c.Routes = []config.Route{{Pattern: "/upload", API: "openai"}, {Pattern: "/", API: "openai", Usage: "tokens"}}
+		c.Routes = []route.Rule{{Pattern: "/upload", API: "openai"}, {Pattern: "/", API: "openai", Usage: "tokens"}}
 		c.Policy = policyWithTokens(t)
 		c.Anonymous.Tier = "std"
 	}})

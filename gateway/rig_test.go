@@ -27,6 +27,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/testkit/memnet"
 	"github.com/overten/sluice/internal/testkit/testlog"
 	"github.com/overten/sluice/internal/testkit/testwait"
@@ -123,7 +124,7 @@ func newRig(t testing.TB, s setup) *rig {
 	cfg := config.Default()
 	cfg.Policy = testPolicy(t, "")
 	cfg.Anonymous.Tier = "anonymous"
-	cfg.Routes = []config.Route{
+	cfg.Routes = []route.Rule{
 		{Pattern: "POST /run", Run: true},
 		{Pattern: "POST /templates", Tiers: []string{"pro", "enterprise"}},
 		{Pattern: "GET /public", Public: true},

@@ -3,12 +3,12 @@ package gateway
 import (
 	"maps"
 	"net/http"
-	"time"
 
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/internal/tokens"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -17,7 +17,7 @@ import (
 type rules struct {
 	config.Config
 	keys       *apikey.Form
-	routes     *config.RouteTable
+	routes     *route.Table
 	prices     *tokens.PriceList // nil: the configuration has no models
 	anonymous  config.AnonymousTier
 	guess      *tierGuess
@@ -27,7 +27,6 @@ type rules struct {
 	wrongKeys  *addressCounter   // counts wrong keys if the nodes can't: see wrongkey.go
 	limits     map[string]uint32 // see shownLimits
 	known      *admit.LastKnown  // the last numbers of each key, for responses without a decision
-	settled    time.Time         // when all nodes should have read the same policy
 
 	keyHeaders          string // that may have a key, as a list for Vary
 	hasCustomers        bool
@@ -37,7 +36,7 @@ type rules struct {
 // newRules returns the rules for cfg, or an error with the problems of cfg. It does not put them in force. old are the present
 // rules, or &rules{} at the start; never nil. The new rules share the counts of addresses with old. Unless the limits of tiers
 // have changed, they also share the last known numbers of each key.
-func (g *Gateway) newRules(cfg config.Config, old *rules) (*rules, error) {
+func newRules(cfg config.Config, old *rules) (*rules, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -45,8 +44,8 @@ func (g *Gateway) newRules(cfg config.Config, old *rules) (*rules, error) {
 		cfg.Policy = cfg.Policy.KeepingTiersOf(old.Policy)
 	}
 	r := &rules{Config: cfg, keys: apikey.NewForm(cfg.KeyPrefixes), prices: tokens.NewPriceList(cfg.Models)}
-	r.routes, _ = config.NewRouteTable(cfg.Routes) // validate found no problems
-	r.anonymous, _ = cfg.AnonymousTier()           // validate found it
+	r.routes, _ = route.NewTable(cfg.Routes) // validate found no problems
+	r.anonymous, _ = cfg.AnonymousTier()     // validate found it
 	r.guess = new(tierGuess)
 	var err error
 	if r.addresses, err = old.addresses.withTier(r.anonymous.Local); err != nil {
@@ -86,6 +85,13 @@ func highestTier(tiers []*limiter.Tier) *limiter.Tier {
 }
 
 // trusts reports whether the peer that sent req is a trusted proxy.
-func (r *rules) trusts(req *http.Request) bool {
-	return contains(r.TrustedProxies, parseHop(req.RemoteAddr))
+func (r *rules) trusts(req *http.Request) bool { return route.IsTrusted(req, r.TrustedProxies) }
+
+// addressKeyOf returns the key under which the client that sent req is counted by its address.
+func (r *rules) addressKeyOf(req *http.Request) string {
+	return route.AddressKey(req, r.TrustedProxies)
+}
+
+func (r *rules) routeSettings() route.Settings {
+	return route.Settings{Policy: r.Policy, AddressTier: r.anonymous.Local, TrustedProxies: r.TrustedProxies, LimitingOff: r.LimitingOff}
 }

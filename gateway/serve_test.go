@@ -18,6 +18,7 @@ import (
 
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -152,7 +153,7 @@ func TestStopCutsOffAWebSocketThatIsNotRead(t *testing.T) {
 		stuck := make(chan struct{})
 		r := newRig(t, setup{
 			unserved: true,
-			config:   func(c *config.Config) { c.Routes = []config.Route{{Pattern: "GET /socket", Run: true}} },
+			config:   func(c *config.Config) { c.Routes = []route.Rule{{Pattern: "GET /socket", Run: true}} },
 			upstream: func(w http.ResponseWriter, _ *http.Request) {
 				conn, _, err := http.NewResponseController(w).Hijack()
 				if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 func TestShouldRetryOnEveryRoute(t *testing.T) {
@@ -17,7 +18,7 @@ func TestShouldRetryOnEveryRoute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy, c.Anonymous.Tier = p, "pro"
-			c.Routes = []config.Route{{Pattern: "/model", API: "openai"}, {Pattern: "/run", Run: true}, {Pattern: "/public", Public: true}}
+			c.Routes = []route.Rule{{Pattern: "/model", API: "openai"}, {Pattern: "/run", Run: true}, {Pattern: "/public", Public: true}}
 		}})
 		r.request(t, "GET", "/", pro, nil)
 		r.request(t, "GET", "/public", "", nil)

@@ -8,16 +8,17 @@ import (
 	"testing/synctest"
 
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestRespelledPathsKeepTheirRulesAndTheirSpelling(t *testing.T) {
-	routes := []config.Route{
+	routes := []route.Rule{
 		{Pattern: "/admin/", Tiers: []string{"pro"}},
 		{Pattern: "GET /reports/{id}", Cost: 2},
 		{Pattern: "GET /health", Public: true, Unlimited: true},
 	}
-	for _, routes := range [][]config.Route{routes, append(routes, config.Route{Pattern: "/", KeepHost: true})} {
+	for _, routes := range [][]route.Rule{routes, append(routes, route.Rule{Pattern: "/", KeepHost: true})} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, setup{
 				config:   func(c *config.Config) { c.Routes = routes },

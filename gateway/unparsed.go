@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/limiter/contract"
@@ -142,10 +142,11 @@ func (g *Gateway) wireError(e contract.Error, client net.Addr) []byte {
 func (g *Gateway) refuseUnread(w http.ResponseWriter, r *http.Request, e contract.Error) {
 	bare := *r
 	bare.Header = http.Header{"Content-Type": r.Header["Content-Type"]}
-	x := g.newExchange(w, &bare)
-	x.route, x.static = &config.Route{Unlimited: true}, &e
-	x.serve()
-	x.writer.Finish()
+	x := newExchange(g, w, &bare, nil)
+	x.serve(func(in *request) match {
+		return match{caller: in.rules.callerOf(in), rule: &route.Rule{Unlimited: true}, rejection: &e}
+	})
+	x.out.finish()
 }
 
 var errHeadersTooLarge = contract.Error{Code: contract.InvalidRequest, Message: "The headers of the request are too large."}

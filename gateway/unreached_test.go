@@ -14,6 +14,7 @@ import (
 	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 func TestOnlyARequestThatNeverReachedTheAPIIsReturned(t *testing.T) {
@@ -69,7 +70,7 @@ func TestOnlyARequestThatNeverReachedTheAPIIsReturned(t *testing.T) {
 			change := s.config
 			s.config = func(c *config.Config) {
 				change(c)
-				c.Routes = []config.Route{
+				c.Routes = []route.Rule{
 					{Pattern: "/report", Cost: 4, CostHeader: "X-Cost", Meters: map[string]uint32{"tokens": 30}},
 					{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"},
 				}

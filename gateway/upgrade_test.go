@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -91,7 +92,7 @@ func TestWebSocket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{
 			config: func(c *config.Config) {
-				c.Routes = []config.Route{{Pattern: "GET /socket", Run: true}}
+				c.Routes = []route.Rule{{Pattern: "GET /socket", Run: true}}
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) {
 				conn, rw := upgrade(t, w, fmt.Sprintf("X-RateLimit-Limit: 1\r\nX-RateLimit-Lease: %s\r\n", r.Header.Get(gateway.LeaseHeader)))

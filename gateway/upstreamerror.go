@@ -28,37 +28,37 @@ func fits(code contract.Code, status int) bool {
 }
 
 // checkError changes res, a response of the upstream with a status from 400 on, in place. If mayPass refuses it, checkError
-// replaces it by the gateway's own error for that status, and sets x.refusal. It adds the headers that the contract promises
+// replaces it by the gateway's own error for that status, and notes its code. It adds the headers that the contract promises
 // with the status, such as Retry-After, except to an error that passes on a route with PassErrors or API. It returns an error
 // only if the body cannot be read for another reason than a reset.
-func (x *exchange) checkError(res *http.Response) error {
-	if res.StatusCode == http.StatusUnauthorized && x.rules.UpstreamKey != "" && x.caller.isCustomer() {
-		x.gateway.warn("the upstream returned 401: check the key in upstream_key_file, "+
-			"and check that upstream_key_header is the header that the upstream expects", "request_id", x.id)
+func (f *forwarding) checkError(res *http.Response) error {
+	if res.StatusCode == http.StatusUnauthorized && f.in.rules.UpstreamKey != "" && f.match.caller.IsCustomer() {
+		f.in.gateway.warn("the upstream returned 401: check the key in upstream_key_file, "+
+			"and check that upstream_key_header is the header that the upstream expects", "request_id", f.in.id)
 	}
-	own, err := x.mayPass(res)
+	own, err := f.mayPass(res)
 	if errors.Is(err, syscall.ECONNRESET) {
 		// A server that rejects an upload without reading it resets the connection. That may cut the body
 		// off, but the status still tells the client what is wrong.
 		own, err = false, nil
 	}
-	if err != nil || own && (x.rules.PassesErrors(x.route) || x.api != nil) {
+	if err != nil || own && (f.in.rules.PassesErrors(f.match.rule) || f.match.api != nil) {
 		return err
 	}
 	if !own {
 		if res.StatusCode >= 500 {
-			x.gateway.warn("replaced an upstream error response that was not in Sluice's error format",
-				"request_id", x.id, "status", res.StatusCode)
+			f.in.gateway.warn("replaced an upstream error response that was not in Sluice's error format",
+				"request_id", f.in.id, "status", res.StatusCode)
 		}
-		x.refusal = contract.ForStatus(res.StatusCode)
-		x.replace(res, upstreamError(x.refusal))
+		f.out.errorCode = contract.ForStatus(res.StatusCode)
+		f.replace(res, upstreamError(f.out.errorCode))
 	}
 	if res.StatusCode == http.StatusUnauthorized {
-		x.rules.KeyFrom.SetChallenge(res.Header)
+		f.in.rules.KeyFrom.SetChallenge(res.Header)
 	}
 	limited := res.StatusCode == http.StatusTooManyRequests || res.StatusCode == http.StatusServiceUnavailable
 	if limited && res.Header.Get(contract.HeaderRetryAfter) == "" {
-		contract.SetRetryAfter(res.Header, x.unavailableWait())
+		contract.SetRetryAfter(res.Header, unavailableWait(f.match.api))
 	}
 	return nil
 }
@@ -72,9 +72,9 @@ func upstreamError(code contract.Code) contract.Error {
 }
 
 // unavailableWait returns the time for a Retry-After that the upstream has left out.
-func (x *exchange) unavailableWait() time.Duration {
-	if x.api != nil {
-		return x.api.retryAfter(contract.ServiceUnavailable, 0)
+func unavailableWait(api foreignAPI) time.Duration {
+	if api != nil {
+		return api.retryAfter(contract.ServiceUnavailable, 0)
 	}
 	return contract.UnavailableRetryAfter(rand.Float64())
 }
@@ -84,8 +84,8 @@ func (x *exchange) unavailableWait() time.Duration {
 // which can be read again afterwards. A response to HEAD has no body, so only its status counts. A body that cannot be
 // decoded, or is longer than config.MaxErrorBody, passes only with PassErrors and without an upstream's key. The error is that of
 // reading the body.
-func (x *exchange) mayPass(res *http.Response) (bool, error) {
-	anyFormat := x.rules.PassesErrors(x.route)
+func (f *forwarding) mayPass(res *http.Response) (bool, error) {
+	anyFormat := f.in.rules.PassesErrors(f.match.rule)
 	if res.Request.Method == http.MethodHead {
 		return anyFormat || fits(contract.ForStatus(res.StatusCode), res.StatusCode), nil
 	}
@@ -96,15 +96,15 @@ func (x *exchange) mayPass(res *http.Response) (bool, error) {
 	res.Body = readCloser{io.MultiReader(bytes.NewReader(raw), res.Body), res.Body}
 	// Without decompressing it, the gateway would either lose the API's message or pass on a stack trace.
 	text, ok := decompress.Body(raw, res.Header["Content-Encoding"], config.MaxErrorBody)
-	switch key := x.rules.UpstreamSecret(); {
+	switch key := f.in.rules.UpstreamSecret(); {
 	case !ok || len(raw) > config.MaxErrorBody:
 		return anyFormat && key == "", nil
 	case apikey.Reveals(string(text), key):
 		return false, nil
 	case anyFormat:
 		return true, nil
-	case x.api != nil:
-		return x.api.isError(text), nil
+	case f.match.api != nil:
+		return f.match.api.isError(text), nil
 	}
 	body, ok := contract.ParseBody(text)
 	return ok && fits(body.Error, res.StatusCode), nil
@@ -114,17 +114,17 @@ func (x *exchange) mayPass(res *http.Response) (bool, error) {
 // those of CORS. If the upstream has set none of CORS, the pages that the configuration lists may read the response, but no
 // others: even the status may be private. It closes the old body and drops the trailer. The status becomes that of e, except
 // on a route with API and for 412, 416 and 417.
-func (x *exchange) replace(res *http.Response, e contract.Error) {
+func (f *forwarding) replace(res *http.Response, e contract.Error) {
 	w := replacement{header: res.Header}
 	size := res.Header["Content-Range"] // of a 416: how long the whole is
-	x.writeError(&w, e, res.StatusCode)
+	f.out.writeError(&w, e, res.StatusCode)
 	if keepsStatus(res.StatusCode) {
 		w.status = res.StatusCode
 		if size != nil && w.status == http.StatusRequestedRangeNotSatisfiable {
 			w.header["Content-Range"] = size
 		}
 	}
-	x.out.own = res.Header.Get(headerAllowOrigin) == "" && len(x.rules.CORS.Origins) > 0
+	f.out.conn.own = res.Header.Get(headerAllowOrigin) == "" && len(f.in.rules.CORS.Origins) > 0
 	_ = res.Body.Close() // the rest of it is of no interest
 	res.StatusCode = w.status
 	res.Body = io.NopCloser(&w.body)

@@ -6,35 +6,36 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/gateway/internal/apikey"
 )
 
 // swapKey removes the client's credentials and its choice of account from out, the request for the
 // upstream, and adds the upstream's key. Only a customer's request gets that, and never TRACE, which
 // servers answer with its headers. If the client has a key, out loses its trailer.
-// x.rules.UpstreamKey must not be empty.
-func (x *exchange) swapKey(out *http.Request) {
-	key, h := x.caller.key, out.Header
-	names := x.keyHeaders(h)
-	x.removeAccountChoices(h)
-	x.removeAccountChoices(out.Trailer)
-	x.rules.removeKeySources(out)
-	if x.caller.address {
+// r.UpstreamKey must not be empty.
+func (r *rules) swapKey(out *http.Request, c *caller, api modelapi.API) {
+	key, h := c.Key, out.Header
+	names := upstreamKeyHeaders(r.UpstreamKeyHeader, h, key)
+	r.removeAccountChoices(h, api)
+	r.removeAccountChoices(out.Trailer, api)
+	r.removeKeySources(out)
+	if c.Anonymous {
 		return
 	}
 	out.Trailer = nil
-	if !x.caller.isID {
+	if !c.IsID {
 		removeSecret(h, key)
 		removeParameters(out.URL, func(p string) bool { return apikey.Reveals(p, key) })
 	}
-	if !x.caller.isCustomer() || out.Method == http.MethodTrace {
+	if !c.IsCustomer() || out.Method == http.MethodTrace {
 		return
 	}
 	for _, name := range names {
 		if strings.EqualFold(name, "Authorization") {
-			h.Set(name, "Bearer "+x.rules.UpstreamKey)
+			h.Set(name, "Bearer "+r.UpstreamKey)
 		} else {
-			h.Set(name, x.rules.UpstreamKey)
+			h.Set(name, r.UpstreamKey)
 		}
 	}
 }
@@ -44,12 +45,12 @@ func removeParameters(u *url.URL, remove func(pair string) bool) {
 	u.RawQuery = strings.Join(slices.DeleteFunc(strings.Split(u.RawQuery, "&"), remove), "&")
 }
 
-// keyHeaders returns the headers in which the upstream gets its key: upstream_key_header, or else
-// those of h that have the client's key.
-func (x *exchange) keyHeaders(h http.Header) []string {
-	switch key := x.caller.key; {
-	case x.rules.UpstreamKeyHeader != "":
-		return []string{x.rules.UpstreamKeyHeader}
+// upstreamKeyHeaders returns the headers in which the upstream gets its key: the configured one, or
+// else those of h that have the client's key.
+func upstreamKeyHeaders(configured string, h http.Header, key string) []string {
+	switch {
+	case configured != "":
+		return []string{configured}
 	case !strings.Contains(h.Get("Authorization"), key):
 		return []string{"X-Api-Key"}
 	case strings.Contains(h.Get("X-Api-Key"), key):

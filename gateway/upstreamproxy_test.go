@@ -14,6 +14,7 @@ import (
 
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -68,7 +69,7 @@ func TestRequestsGoThroughTheProxy(t *testing.T) {
 			})
 			startOver(upstream, c.protocol)
 			r := newRig(t, setup{network: network, at: upstream.URL, config: func(c *config.Config) {
-				c.UpstreamProxy, c.Routes = "http://"+proxyUser+proxy, []config.Route{{Pattern: "/keep", KeepHost: true}}
+				c.UpstreamProxy, c.Routes = "http://"+proxyUser+proxy, []route.Rule{{Pattern: "/keep", KeepHost: true}}
 			}})
 			if c.protocol != "http" {
 				r.gateway.TrustUpstream(upstream.Certificate())

@@ -12,13 +12,14 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 const usagePath = "/v1/usage"
 
 func addUsageRoute(c *config.Config) {
-	c.Routes = append(c.Routes, config.Route{Pattern: "GET " + usagePath, ShowUsage: true})
+	c.Routes = append(c.Routes, route.Rule{Pattern: "GET " + usagePath, ShowUsage: true})
 }
 
 type shownUsage struct {

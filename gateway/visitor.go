@@ -6,6 +6,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // A visitor is a caller that sends an unknown key to a public route. Its requests count against both
@@ -17,34 +18,34 @@ import (
 // again with both the key and the address.
 
 // mayBeVisitor reports whether only the nodes can tell if the request counts against its address too.
-func (x *exchange) mayBeVisitor() bool {
-	c := &x.caller
-	return c.standIn && x.route.Public && !c.address && !c.isCustomer() && x.static == nil
+func (q *inquiry) mayBeVisitor() bool {
+	c := &q.caller
+	return c.standIn && q.rule.Public && !c.Anonymous && !c.IsCustomer() && q.rejection == nil
 }
 
 // askAboutPossibleVisitor is askNodes for such a request.
-func (x *exchange) askAboutPossibleVisitor(req admit.Request) admit.Verdict {
+func (q *inquiry) askAboutPossibleVisitor(req admit.Request) admit.Verdict {
 	first := req
 	first.CustomersOnly = true
-	if v := x.askNodes(first); !v.Decision.NotACustomer {
+	if v := q.askNodes(first); !v.Decision.NotACustomer {
 		return v
 	}
-	address := x.rules.addressKeyOf(x.request)
-	x.caller.visitor, x.items = true, []item{{key: address}}
-	both, tier := req, x.rules.addressTierName()
+	address := q.in.addressKey()
+	q.caller.Visitor, q.limits.Items = true, []route.Limit{{Key: address}}
+	both, tier := req, q.in.rules.addressTierName()
 	both.Also = []client.CheckRequest{{Key: address, Tier: tier}}
-	v := x.askNodes(both)
-	if x.rules.correctTierGuess(tier, v.Err) {
+	v := q.askNodes(both)
+	if q.in.rules.correctTierGuess(tier, v.Err) {
 		both.Also, tier = []client.CheckRequest{{Key: address}}, ""
-		v = x.askNodes(both)
+		v = q.askNodes(both)
 	}
 	switch {
 	case errors.Is(v.Err, errItemsRejected), isInvalidRequest(v.Err):
-		x.warnOfLocalCount(tier, v.Reason, v.Err)
-		x.items = nil
-		return x.countAddressHere(req, address)
-	case x.culprit(&v) != nil && (v.Reason == client.KeySuspended || v.Reason == client.KeyRevoked):
-		x.static = x.caller.blockAddress()
+		q.in.warnOfLocalCount(tier, v.Reason, v.Err)
+		q.limits.Items = nil
+		return q.countAddressHere(req, address)
+	case q.culprit(&v) != nil && (v.Reason == client.KeySuspended || v.Reason == client.KeyRevoked):
+		q.rejection, q.caller.judgedByAddress = route.AddressBlocked, true
 		return admit.Local(&req, client.Decision{Reason: client.KeySuspended, Exactness: client.Exact, Limit: v.Decision.Limit})
 	}
 	return v
@@ -52,17 +53,17 @@ func (x *exchange) askAboutPossibleVisitor(req admit.Request) admit.Verdict {
 
 // countAddressHere decides about a visitor whose address the nodes can't count. The address shares the
 // gateway's own count with its requests without a key, and is charged only if the nodes allow the key.
-func (x *exchange) countAddressHere(req admit.Request, address string) admit.Verdict {
-	d := x.rules.addresses.peek(address, time.Now())
+func (q *inquiry) countAddressHere(req admit.Request, address string) admit.Verdict {
+	d := q.in.rules.addresses.peek(address, time.Now())
 	if d.Allowed {
-		v := x.askNodes(req)
+		v := q.askNodes(req)
 		if !v.Allowed {
 			return v
 		}
-		if d = x.rules.addresses.check(address, time.Now()); d.Allowed { // a parallel request may have taken the last unit
+		if d = q.in.rules.addresses.check(address, time.Now()); d.Allowed { // a parallel request may have taken the last unit
 			return v
 		}
 	}
-	x.caller.judgedByAddress = true
+	q.caller.judgedByAddress = true
 	return admit.Local(&req, d)
 }

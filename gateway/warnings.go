@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // warnEvery is how often the same warning is logged at most.
@@ -40,8 +40,8 @@ func (l standardLog) Write(line []byte) (int, error) {
 }
 
 // warnOfDoubledVersion points out an upstream that was written like the base URL of OpenAI's SDKs.
-func (g *Gateway) warnOfDoubledVersion(routes []config.Route) {
-	hasVersion := func(r config.Route) bool { return r.API != "" && strings.Contains(" "+r.Pattern, " /v1/") }
+func (g *Gateway) warnOfDoubledVersion(routes []route.Rule) {
+	hasVersion := func(r route.Rule) bool { return r.API != "" && strings.Contains(" "+r.Pattern, " /v1/") }
 	if strings.HasSuffix(strings.TrimRight(g.upstream.Path, "/"), "/v1") && slices.ContainsFunc(routes, hasVersion) {
 		g.log.Warn("the upstream will get paths that start with /v1/v1, because the path of --upstream is prepended to every request path: " +
 			"remove /v1 from --upstream")

@@ -11,6 +11,7 @@ import (
 	"github.com/overten/sluice/client/admit/failopen"
 	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -56,7 +57,7 @@ func rateLimitsOf(tier *limiter.Tier) (*limiter.Tier, error) {
 func (r *rules) countWrongKey(ctx context.Context, nodes Limiter, address string) client.Decision {
 	counter, tier := r.wrongKeys, r.anonymous.Local
 	onNodes := r.nodesCountAddresses && !r.Policy.BuiltIn() // without the policy, any tier may have a quota
-	if entry := r.entryOfAddress(address); entry.Known {
+	if entry := route.AddressEntry(r.Policy, address); entry.Known {
 		if limits, err := rateLimitsOf(entry.Tier); err == nil {
 			counter, tier = counter.using(limits), entry.Tier
 		}
@@ -80,10 +81,18 @@ func (r *rules) hasCredentials(req *http.Request) bool {
 	return len(contract.Credentials(req.Header)) > 0 || len(r.secretsOf(req)) > 0 || slices.ContainsFunc(r.KeyFrom, hasID)
 }
 
-// hasWrongKey reports whether classify has rejected what the request sent as its key.
-func (x *exchange) hasWrongKey() bool {
-	return x.static != nil && x.static.Code == contract.InvalidAPIKey &&
-		(!x.caller.address || x.rules.hasCredentials(x.request) && !x.awaitsChallenge())
+// awaitsChallenge reports whether the request may be the first half of basic authentication, in which
+// a client sends its key only after a 401. Such a request isn't counted: with a 429 for its address,
+// the client would never send the key.
+func (q *inquiry) awaitsChallenge() bool {
+	return q.caller.Anonymous && q.rejection != nil && q.rejection.Code == contract.InvalidAPIKey &&
+		q.in.rules.KeyFrom.Has(keysource.BasicUser, keysource.BasicPassword) && q.in.http.Header.Get("Authorization") == ""
+}
+
+// hasWrongKey reports whether identify has rejected what the request sent as its key.
+func (q *inquiry) hasWrongKey() bool {
+	return q.rejection != nil && q.rejection.Code == contract.InvalidAPIKey &&
+		(!q.caller.Anonymous || q.in.rules.hasCredentials(q.in.http) && !q.awaitsChallenge())
 }
 
 // isWrongKey reports whether v rejects the request's own key with 401.
@@ -93,15 +102,15 @@ func isWrongKey(v *admit.Verdict) bool {
 
 // limitWrongKey counts a request with a wrong key. It returns rejection, the verdict about that key,
 // unless the address is over its limit.
-func (x *exchange) limitWrongKey(rejection admit.Verdict) admit.Verdict {
-	if x.rules.LimitingOff {
+func (q *inquiry) limitWrongKey(rejection admit.Verdict) admit.Verdict {
+	if q.in.rules.LimitingOff {
 		return rejection
 	}
-	d := x.rules.countWrongKey(x.request.Context(), x.gateway.limiter, x.rules.addressKeyOf(x.request))
+	d := q.in.rules.countWrongKey(q.in.http.Context(), q.in.gateway.limiter, q.in.addressKey())
 	// A malformed key has no limit of its own, so its 401 shows that of the address too.
-	if d.Reason != client.RateLimited && !(x.caller.address && d.Allowed) {
+	if d.Reason != client.RateLimited && !(q.caller.Anonymous && d.Allowed) {
 		return rejection
 	}
-	x.caller.judgedByAddress, x.asked = true, false
+	q.caller.judgedByAddress, q.result.asked = true, false
 	return admit.Local(&admit.Request{}, d)
 }

@@ -43,10 +43,39 @@ var reportedFaults = map[gatewayv1.CredentialFault]diagnosis.Kind{
 // notInName matches what doesn't belong in a gateway's name, which appears in the first line of sluice status.
 var notInName = regexp.MustCompile(`[^\w.:-]`)
 
+// gatewayService implements gatewayv1.GatewayServiceServer.
+type gatewayService struct {
+	gatewayv1.UnimplementedGatewayServiceServer
+	node *Node
+}
+
+// GetPolicy implements gatewayv1.GatewayServiceServer.
+func (s gatewayService) GetPolicy(context.Context, *gatewayv1.GetPolicyRequest) (*gatewayv1.GetPolicyResponse, error) {
+	return &gatewayv1.GetPolicyResponse{Fingerprint: s.node.currentPolicy().Fingerprint()}, nil
+}
+
+// ReportProblem implements gatewayv1.GatewayServiceServer.
+func (s gatewayService) ReportProblem(_ context.Context, req *gatewayv1.ReportProblemRequest) (*gatewayv1.ReportProblemResponse, error) {
+	kind := lookupKind(reportedKinds[req.GetKind()], req.GetUseDefaultTier())
+	if err := s.node.gateways.report(req.GetGateway(), kind, req.GetText()); err != nil {
+		return nil, err
+	}
+	return new(gatewayv1.ReportProblemResponse), nil
+}
+
+// ReportCredentials implements gatewayv1.GatewayServiceServer.
+func (s gatewayService) ReportCredentials(_ context.Context, req *gatewayv1.ReportCredentialsRequest) (*gatewayv1.ReportCredentialsResponse, error) {
+	if kind, known := reportedFaults[req.GetFault()]; known {
+		if err := s.node.gateways.report(req.GetGateway(), kind, req.GetText()); err != nil {
+			return nil, err
+		}
+	}
+	return new(gatewayv1.ReportCredentialsResponse), nil
+}
+
 // gatewayReports keeps the problems that instances of sluice gateway have reported recently. A
 // gateway rejects unverified keys without calling a node, so the status would not show them otherwise.
 type gatewayReports struct {
-	gatewayv1.UnimplementedGatewayServiceServer
 	clock rpc.Clock
 
 	mu      sync.Mutex // guards reports
@@ -56,25 +85,6 @@ type gatewayReports struct {
 type gatewayReport struct {
 	diagnosis.Message
 	at limiter.Instant
-}
-
-// ReportProblem implements gatewayv1.GatewayServiceServer.
-func (g *gatewayReports) ReportProblem(_ context.Context, req *gatewayv1.ReportProblemRequest) (*gatewayv1.ReportProblemResponse, error) {
-	kind := lookupKind(reportedKinds[req.GetKind()], req.GetUseDefaultTier())
-	if err := g.report(req.GetGateway(), kind, req.GetText()); err != nil {
-		return nil, err
-	}
-	return new(gatewayv1.ReportProblemResponse), nil
-}
-
-// ReportCredentials implements gatewayv1.GatewayServiceServer.
-func (g *gatewayReports) ReportCredentials(_ context.Context, req *gatewayv1.ReportCredentialsRequest) (*gatewayv1.ReportCredentialsResponse, error) {
-	if kind, known := reportedFaults[req.GetFault()]; known {
-		if err := g.report(req.GetGateway(), kind, req.GetText()); err != nil {
-			return nil, err
-		}
-	}
-	return new(gatewayv1.ReportCredentialsResponse), nil
 }
 
 func (g *gatewayReports) report(gateway string, kind diagnosis.Kind, text string) error {

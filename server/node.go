@@ -322,7 +322,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	n.rpc = rpc.NewServer(port)
 	if n.cluster != nil {
 		n.cluster.SetGate(n.rpc.Gate())
-		gatewayv1.RegisterGatewayServiceServer(n.rpc, &n.gateways)
+		gatewayv1.RegisterGatewayServiceServer(n.rpc, gatewayService{node: n})
 	}
 	envoy.Register(n.rpc, n.envoyServices(c))
 	ctx, stop := context.WithCancel(context.Background())

@@ -17,6 +17,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/testkit/pkitest"
 	"github.com/overten/sluice/internal/testkit/testwait"
@@ -104,4 +105,23 @@ func TestStatusShowsAGatewayWhoseLookupsFail(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestGatewayWarnsIfItLacksTheNodesPolicy(t *testing.T) {
+	c := startTwoNodes(t)
+	nodes, err := policy.Load(c.policy)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	pkitest.Write(t, filepath.Join(dir, "policy.yaml"), []byte("tiers: {free: {windows: [{limit: 10}]}}"))
+	for field, warning := range map[string]string{
+		"":                      "the nodes have a policy file and this gateway has none",
+		"\npolicy: policy.yaml": "nodes_policy=" + nodes.Fingerprint(),
+	} {
+		config := pkitest.Write(t, filepath.Join(dir, "gateway.yaml"), []byte("limiter: '"+c.addr+"'"+field))
+		cmd := process(t, "gateway", "--upstream", "http://127.0.0.1:9000", "--listen", cli.AnyPort, "--config", config)
+		start(t, cmd, warning)
+		t.Cleanup(func() { _ = cmd.Wait() }) // it was killed with the test's context
+	}
 }

@@ -8,87 +8,24 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/gateway/route/pathmatch"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/internal/web/httptext"
-	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/keyname"
 )
 
-const (
-	// MaxAlso leaves room in one call for an API key and its organization.
-	MaxAlso  = limiter.MaxTogether - 2
-	maxParts = 8
-)
-
-// An Also is a further limit of a route. Requests that agree in all parts of By share one count, also
-// on other routes that have the same Tier and By.
-type Also struct {
-	Tier  string
-	By    []Part   // empty: all requests share one count
-	Tiers []string // of the callers to which the limit applies; empty: all
-
-	Pattern string // of the route that has the entry; a respelled path can get the entries of several
+// An alsoDecoder reads the field also of the route with this pattern.
+type alsoDecoder struct {
+	*decoder
+	pattern string
 }
 
-// A Part is something about a request by which an Also tells its counts apart.
-type Part struct {
-	Kind PartKind
-	Name string // of the header, the query parameter or the path variable
-	// Normalize makes values the same that differ only in case, or in the leading zeros of a number.
-	Normalize bool
-	Variable  pathmatch.Variable // of a ByPath
-}
-
-// A PartKind is the word by which the file names a Part.
-type PartKind string
-
-// The kinds of parts. The last three have a Name.
-const (
-	ByCustomer PartKind = "customer" // the organization if there is one, otherwise as ByKey
-	ByKey      PartKind = "key"      // the API key, or the address of a request without one
-	ByAddress  PartKind = "address"
-	ByRoute    PartKind = "route"
-	ByHeader   PartKind = "header"
-	ByQuery    PartKind = "query"
-	ByPath     PartKind = "path"
-)
-
-// String returns the part as the file has it.
-func (p Part) String() string {
-	if p.Name == "" {
-		return string(p.Kind)
-	}
-	return fmt.Sprintf("{%s: %s}", p.Kind, p.Name)
-}
-
-// AppliesTo reports whether the limit applies to a caller with this tier, which may be nil.
-func (a *Also) AppliesTo(tier *limiter.Tier) bool {
-	return len(a.Tiers) == 0 || tier != nil && slices.Contains(a.Tiers, tier.Name())
-}
-
-// ReadsAddress reports whether the client's address is one of the parts.
-func (a *Also) ReadsAddress() bool {
-	return slices.ContainsFunc(a.By, func(p Part) bool { return p.Kind == ByAddress })
-}
-
-// CountsAddresses reports whether this is a limit for each address, on all its routes or on each.
-func (a *Also) CountsAddresses() bool {
-	return a.ReadsAddress() && !slices.ContainsFunc(a.By, func(p Part) bool { return p.Kind != ByAddress && p.Kind != ByRoute })
-}
-
-// readsPath reports whether one of the route's further limits depends on a path variable.
-func (r *Route) readsPath() bool {
-	return slices.ContainsFunc(r.Also, func(a Also) bool {
-		return slices.ContainsFunc(a.By, func(p Part) bool { return p.Kind == ByPath })
-	})
-}
-
-// also returns the entries in the list f, of the route with this pattern.
-func (d *decoder) also(f field, pattern string) (all []Also) {
+// entries returns the entries in the list f.
+func (d alsoDecoder) entries(f field) (all []route.Also) {
 	items, _ := d.Items(f)
-	if len(items) > MaxAlso {
-		d.Report(f, "must have at most %d entries, has %d", MaxAlso, len(items))
+	if len(items) > route.MaxAlso {
+		d.Report(f, "must have at most %d entries, has %d", route.MaxAlso, len(items))
 		return nil
 	}
 	for _, item := range items {
@@ -99,7 +36,7 @@ func (d *decoder) also(f field, pattern string) (all []Also) {
 		if ok && !m.Get("by").Given() {
 			d.Report(item, "by is required: list what gets a count of its own, such as [customer, {path: id}], or write [] for a single count")
 		}
-		a := Also{Pattern: pattern, By: d.parts(m.Get("by"), pattern)}
+		a := route.Also{Pattern: d.pattern, By: d.parts(m.Get("by"))}
 		d.text(m.Get("tier"), &a.Tier)
 		a.Tiers = d.texts(m.Get("tiers"), "must list at least one tier: omit the field to limit all tiers")
 		all = append(all, a)
@@ -107,31 +44,31 @@ func (d *decoder) also(f field, pattern string) (all []Also) {
 	return all
 }
 
-func (d *decoder) parts(f field, pattern string) (parts []Part) {
+func (d alsoDecoder) parts(f field) (parts []route.Part) {
 	items, _ := d.Items(f)
-	if len(items) > maxParts {
-		d.Report(f, "must have at most %d entries, has %d", maxParts, len(items))
+	if len(items) > route.MaxParts {
+		d.Report(f, "must have at most %d entries, has %d", route.MaxParts, len(items))
 		return nil
 	}
 	for _, item := range items {
-		parts = append(parts, d.part(item, pattern))
+		parts = append(parts, d.part(item))
 	}
 	return parts
 }
 
-func (d *decoder) part(f field, pattern string) Part {
-	if kind := PartKind(f.Value.Value); slices.Contains([]PartKind{ByCustomer, ByKey, ByAddress, ByRoute}, kind) {
-		return Part{Kind: kind}
+func (d alsoDecoder) part(f field) route.Part {
+	if kind := route.PartKind(f.Value.Value); slices.Contains([]route.PartKind{route.ByCustomer, route.ByKey, route.ByAddress, route.ByRoute}, kind) {
+		return route.Part{Kind: kind}
 	}
 	const forms = "must be customer, key, address, route, {header: NAME}, {query: NAME} or {path: NAME}"
 	if f.Value.Kind != yaml.MappingNode {
 		d.Report(f, forms)
-		return Part{}
+		return route.Part{}
 	}
 	before := d.Count()
 	m, _ := d.Mapping(f, "header", "query", "path", "normalize")
-	p, places := Part{Normalize: d.Bool(m.Get("normalize"))}, 0
-	for _, kind := range []PartKind{ByHeader, ByQuery, ByPath} {
+	p, places := route.Part{Normalize: d.Bool(m.Get("normalize"))}, 0
+	for _, kind := range []route.PartKind{route.ByHeader, route.ByQuery, route.ByPath} {
 		if d.text(m.Get(string(kind)), &p.Name) {
 			p.Kind = kind
 			places++
@@ -141,31 +78,31 @@ func (d *decoder) part(f field, pattern string) Part {
 	case d.Count() > before:
 	case places != 1:
 		d.Report(f, forms+": give each its own entry")
-	case p.Kind == ByHeader && !httptext.IsToken(p.Name):
+	case p.Kind == route.ByHeader && !httptext.IsToken(p.Name):
 		d.Report(f, "must be the name of a header, such as X-User")
-	case p.Kind == ByQuery && !httptext.IsParameterName(p.Name):
+	case p.Kind == route.ByQuery && !httptext.IsParameterName(p.Name):
 		d.Report(f, "must be the name of a query parameter, such as email")
-	case p.Kind == ByPath:
-		p.Variable = d.variable(f, pattern, p.Name)
+	case p.Kind == route.ByPath:
+		p.Variable = d.variable(f, p.Name)
 	}
 	return p
 }
 
 // variable returns the variable of pattern that the field f names.
-func (d *decoder) variable(f field, pattern, name string) pathmatch.Variable {
+func (d alsoDecoder) variable(f field, name string) pathmatch.Variable {
 	var names []string
-	for _, v := range pathmatch.Variables(pattern) {
+	for _, v := range pathmatch.Variables(d.pattern) {
 		if v.Name == name {
 			return v
 		}
 		names = append(names, v.Name)
 	}
-	d.Report(f, "the pattern %q has no variable %q: add {%[2]s} to the pattern%s", pattern, name, orUse(names))
+	d.Report(f, "the pattern %q has no variable %q: add {%[2]s} to the pattern%s", d.pattern, name, orUse(names))
 	return pathmatch.Variable{}
 }
 
 // alsoProblems returns the problems of r.Also, whose path in the file is at.
-func (c *Config) alsoProblems(at string, r *Route) (found []problem) {
+func (c validator) alsoProblems(at string, r *route.Rule) (found []problem) {
 	switch {
 	case len(r.Also) == 0:
 		return nil
@@ -189,7 +126,7 @@ func (c *Config) alsoProblems(at string, r *Route) (found []problem) {
 	return found
 }
 
-func (c *Config) alsoTierProblems(at, tier string) []problem {
+func (c validator) alsoTierProblems(at, tier string) []problem {
 	if found := c.unknownTier(at, tier); found != nil {
 		return found
 	}
@@ -201,14 +138,14 @@ func (c *Config) alsoTierProblems(at, tier string) []problem {
 }
 
 // alsoMistakes returns a mistake for each entry of r.Also that no request can fit. c must be valid.
-func (c *Config) alsoMistakes(r *Route) (all []Mistake) {
+func (c advisor) alsoMistakes(r *route.Rule) (all []Mistake) {
 	for _, a := range r.Also {
 		t, _ := c.Policy.Tier(a.Tier)
 		var exceeded []string
 		if t.Limit() < r.Cost {
 			exceeded = append(exceeded, "windows")
 		}
-		for _, name := range r.meterNames() {
+		for _, name := range r.MeterNames() {
 			if m := t.Meter(name); m != nil && m.Limit() < r.Meters[name] {
 				exceeded = append(exceeded, name)
 			}

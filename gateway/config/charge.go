@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -43,7 +44,7 @@ func (d *decoder) statuses(f field) (ranges []admit.StatusRange) {
 	return ranges
 }
 
-func (c *Config) chargeProblems() (found []problem) {
+func (c validator) chargeProblems() (found []problem) {
 	if c.Charge == nil {
 		return nil
 	}
@@ -61,11 +62,11 @@ func (c *Config) chargeProblems() (found []problem) {
 	return found
 }
 
-func (c *Config) chargeMistakes() (all []Mistake) {
+func (c advisor) chargeMistakes() (all []Mistake) {
 	if c.Charge == nil {
 		return nil
 	}
-	used := c.RouteMeters()
+	used := c.routeMeters()
 	for _, name := range c.Charge.Meters {
 		if !slices.Contains(used, name) {
 			all = append(all, Mistake{"charge lists a meter that no route uses, so nothing is counted in it: " +
@@ -82,6 +83,6 @@ func (c *Config) chargeMistakes() (all []Mistake) {
 }
 
 // chargedMeters returns the meters of r that charge gives back for some responses.
-func (c *Config) chargedMeters(r *Route) []string {
-	return slices.DeleteFunc(r.meterNames(), func(name string) bool { return c.Charge == nil || !slices.Contains(c.Charge.Meters, name) })
+func (c advisor) chargedMeters(r *route.Rule) []string {
+	return slices.DeleteFunc(r.MeterNames(), func(name string) bool { return c.Charge == nil || !slices.Contains(c.Charge.Meters, name) })
 }

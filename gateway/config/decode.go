@@ -102,7 +102,7 @@ func (d *decoder) number(f field, maxValue int64, to *uint32) {
 		d.Report(f, "must be a whole number from 1 to %d, without quotes", maxValue)
 		return
 	}
-	// Leading zeros are decimal here, as in 0.2.0. To the YAML library 08 is a float, because it isn't valid octal.
+	// Leading zeros are decimal here. To the YAML library 08 is a float, because it isn't valid octal.
 	isNumber := f.Value.Tag == "!!int" || f.Value.Tag == "!!float"
 	if f.Value.Kind != yaml.ScalarNode || !isNumber || err != nil || v < 1 || v > maxValue {
 		d.Report(f, "must be a whole number from 1 to %d", maxValue)

@@ -59,7 +59,7 @@ func (d *decoder) keySource(f field) keysource.Source {
 	return s
 }
 
-func (c *Config) keyFromProblems() (found []problem) {
+func (c validator) keyFromProblems() (found []problem) {
 	for i, s := range c.KeyFrom {
 		report := func(text string) {
 			found = append(found, problem{Field: yamlfile.Index("key_from", i), Text: text})
@@ -97,7 +97,7 @@ func (c *Config) clientsSendKeys() bool {
 	return len(c.KeyFrom) == 0 || slices.ContainsFunc(c.KeyFrom, func(s keysource.Source) bool { return s.Kind != keysource.TrustedHeader })
 }
 
-func (c *Config) keyFromMistakes() (all []Mistake) {
+func (c advisor) keyFromMistakes() (all []Mistake) {
 	if !c.KeyFrom.Has(keysource.TrustedHeader) {
 		return nil
 	}

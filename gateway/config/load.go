@@ -13,7 +13,6 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/configfile/textfile"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
-	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -34,8 +33,9 @@ func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 	if root := d.document(data); root != nil {
 		d.config(&c, yamlfile.Root(root), open)
 	}
+	check := validator{&c}
 	if len(d.Problems) == 0 {
-		for _, p := range append(c.problems(), c.customerProblems(open.hadUpstreamKey)...) {
+		for _, p := range append(check.problems(), check.customerProblems(open.hadUpstreamKey)...) {
 			p.Line = d.line(p.Field)
 			d.Problems = append(d.Problems, p)
 		}
@@ -47,7 +47,7 @@ func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 		}
 		return c, []problem{{Line: line, Text: text}}
 	}
-	c.redact(d.Problems)
+	check.redact(d.Problems)
 	slices.SortStableFunc(d.Problems, func(a, b problem) int { return cmp.Compare(a.Line, b.Line) })
 	return c, d.Problems
 }
@@ -139,40 +139,6 @@ func (d *decoder) addresses(f field, to *string) {
 	} else if all := d.texts(f, "must name at least one node"); len(all) > 0 {
 		*to = strings.Join(all, ",")
 	}
-}
-
-// route returns the route that the mapping f describes. It reports wrong fields, and a missing pattern, as problems of d; the
-// route must not be used then. It checks neither the pattern's syntax nor whether the fields fit together.
-func (d *decoder) route(f field) Route {
-	var r Route
-	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "also",
-		"api", "usage", "plain_usage", "max_answer_reservation", "show", "errors", "host")
-	if ok && !m.Get("pattern").Given() {
-		d.Report(f, "pattern is required")
-	}
-	d.text(m.Get("pattern"), &r.Pattern)
-	r.Run, r.Public, r.Unlimited = d.Bool(m.Get("run")), d.Bool(m.Get("public")), d.Bool(m.Get("unlimited"))
-	r.Meters = d.meters(m.Get("meters"))
-	r.Also = d.also(m.Get("also"), r.Pattern)
-	d.text(m.Get("api"), (*string)(&r.API))
-	d.text(m.Get("usage"), &r.Usage)
-	d.text(m.Get("plain_usage"), &r.PlainUsage)
-	d.number(m.Get("max_answer_reservation"), int64(limiter.MaxCost), &r.MaxAnswerReservation)
-	var show string
-	if f := m.Get("show"); d.text(f, &show) && show != "usage" {
-		d.Report(f, "must be usage, is %q", show)
-	}
-	r.ShowUsage = show != ""
-	r.PassErrors, r.KeepHost = d.choice(m.Get("errors"), "replace", "pass"), d.choice(m.Get("host"), "upstream", "keep")
-	r.ReplaceErrors = m.Get("errors").Given() && !r.PassErrors
-	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" && len(r.meterNames()) > 0 {
-		r.MetersOnly = true
-	} else {
-		d.number(cost, int64(limiter.MaxCost), &r.Cost)
-	}
-	d.text(m.Get("cost_header"), &r.CostHeader)
-	r.Tiers = d.texts(m.Get("tiers"), "must list at least one tier: omit the field to allow all tiers")
-	return r
 }
 
 // choice returns true if f is the word other, and false if f is the word usual or absent. Any other value is reported as a

@@ -14,6 +14,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -102,7 +103,7 @@ routes:
 			netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("::1/128"), netip.MustParsePrefix("192.0.2.1/32"),
 		},
 		SyncCeiling: 2 * time.Minute, LookupTimeout: 2 * time.Second,
-		Routes: []config.Route{
+		Routes: []route.Rule{
 			{Pattern: "POST /runs", Run: true, Tiers: []string{"high"}}, {Pattern: "/files/{id}"}, {Pattern: "GET /{$}", Public: true},
 		},
 	}

@@ -25,16 +25,16 @@ func (d *decoder) lockout(f field) (l admit.Lockout) {
 	return l
 }
 
-func (c *Config) lockoutProblems() []problem {
+func (c validator) lockoutProblems() []problem {
 	name := c.OnDenial.Meter
 	at := yamlfile.Join("on_denial", name)
-	if slices.Contains(c.RouteMeters(), name) {
+	if slices.Contains(c.routeMeters(), name) {
 		return []problem{{Field: at, Text: "a route or a model uses this meter too: give the lockout a meter of its own"}}
 	}
 	return c.unknownMeter(at, name)
 }
 
-func (c *Config) lockoutMistakes() []Mistake {
+func (c advisor) lockoutMistakes() []Mistake {
 	name := c.OnDenial.Meter
 	if name == "" {
 		return nil

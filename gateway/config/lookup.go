@@ -9,7 +9,7 @@ import (
 )
 
 // looksUpAllKeys reports whether every API key that the gateway accepts is listed or looked up.
-func (c *Config) looksUpAllKeys() bool {
+func (c validator) looksUpAllKeys() bool {
 	l := c.Policy.KeyLookup()
 	if len(c.KeyPrefixes) == 0 || c.KeyFrom.Has(keysource.TrustedHeader) {
 		return l.Covers("")
@@ -18,7 +18,9 @@ func (c *Config) looksUpAllKeys() bool {
 }
 
 // rejectsUnknownKeys reports whether a key passes only if the policy or the application knows it.
-func (c *Config) rejectsUnknownKeys() bool { return c.Policy.RequireKnownKeys() || c.looksUpAllKeys() }
+func (c validator) rejectsUnknownKeys() bool {
+	return c.Policy.RequireKnownKeys() || c.looksUpAllKeys()
+}
 
 // looksUpAnyKeys reports whether an API key that the gateway accepts can be looked up.
 func (c *Config) looksUpAnyKeys() bool {
@@ -30,7 +32,7 @@ func (c *Config) looksUpAnyKeys() bool {
 }
 
 // lookupMistakes returns the probable mistakes in how c and its policy's key_lookup fit together.
-func (c *Config) lookupMistakes() []Mistake {
+func (c advisor) lookupMistakes() []Mistake {
 	if c.Policy.KeyLookup() == nil || c.looksUpAnyKeys() {
 		return nil
 	}

@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,8 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
@@ -43,22 +42,10 @@ func namesIn(f field) (names []string) {
 	return names
 }
 
-// meterNames returns the names of the meters that requests of r take from, with those for tokens last.
-func (r *Route) meterNames() []string {
-	names := slices.Sorted(maps.Keys(r.Meters))
-	if r.Usage != "" {
-		names = append(names, r.Usage)
-	}
-	if r.PlainUsage != "" {
-		names = append(names, r.PlainUsage)
-	}
-	return names
-}
-
-// RouteMeters returns the name of each meter that a route or a model uses, once.
-func (c *Config) RouteMeters() (names []string) {
+// routeMeters returns the name of each meter that a route or a model uses, once.
+func (c *Config) routeMeters() (names []string) {
 	for i := range c.Routes {
-		names = append(names, c.Routes[i].meterNames()...)
+		names = append(names, c.Routes[i].MeterNames()...)
 	}
 	for i := range c.Models {
 		names = append(names, c.Models[i].Meters.Names()...)
@@ -69,8 +56,8 @@ func (c *Config) RouteMeters() (names []string) {
 
 // addedMeterProblems returns the problems of the meters that on_denial and models add to the requests of
 // r. at is the path of r in the file.
-func (c *Config) addedMeterProblems(at string, r *Route) []problem {
-	own, added := r.meterNames(), 0
+func (c validator) addedMeterProblems(at string, r *route.Rule) []problem {
+	own, added := r.MeterNames(), 0
 	for i := 0; r.Usage != "" && i < len(c.Models); i++ {
 		m := &c.Models[i]
 		names := m.Meters.Names()
@@ -91,51 +78,16 @@ func (c *Config) addedMeterProblems(at string, r *Route) []problem {
 	return nil
 }
 
-// meterProblems returns the problems of Meters, Usage and API of r, or nil. at is the path of r in the file, such as
-// routes[0], with which each problem's Field begins. It does not look at the policy.
-func (r *Route) meterProblems(at string) (found []problem) {
-	report := func(field, format string, args ...any) {
-		found = append(found, problem{Field: at + field, Text: fmt.Sprintf(format, args...)})
-	}
-	names := r.meterNames()
-	for i, name := range names {
-		if err := contract.CheckMeterName(name); err != nil && i < len(r.Meters) {
-			report(".meters", "%v", err)
-		} else if err != nil && name == r.Usage {
-			report(".usage", "%v", err)
-		} else if err != nil {
-			report(".plain_usage", "%v", err)
-		}
-	}
-	switch _, twice := r.Meters[r.Usage]; {
-	case r.API != "" && r.API != modelapi.OpenAI && r.API != modelapi.Anthropic:
-		report(".api", "must be openai or anthropic, is %q", r.API)
-	case r.Usage != "" && r.API == "":
-		report(".usage", "needs api, because token usage is read from the model's responses: add api: openai or api: anthropic")
-	case r.Usage != "" && twice:
-		report(".usage", "this meter is also listed in meters: remove it from meters")
-	case r.PlainUsage != "" && r.Usage == "":
-		report(".plain_usage", "needs usage as well: add usage, and set it to the meter for weighted tokens")
-	case r.PlainUsage != "" && slices.Index(names, r.PlainUsage) < len(names)-1:
-		report(".plain_usage", "this meter is already used in usage or meters: choose a separate meter")
-	case len(names) > contract.MaxMeters:
-		report(".meters", "must have at most %d meters, including the meter in usage", contract.MaxMeters)
-	case len(names) > 0 && r.Unlimited:
-		report(".unlimited", "an unlimited route is not counted, so it cannot have meters or usage")
-	}
-	return found
-}
-
 // meterMistakes returns a mistake for each meter of r that the policy lacks, and for each tier that may use r but whose limit
 // of a meter is below what one request takes. c must be valid.
-func (c *Config) meterMistakes(r *Route) (all []Mistake) {
-	for _, name := range r.meterNames() {
+func (c advisor) meterMistakes(r *route.Rule) (all []Mistake) {
+	for _, name := range r.MeterNames() {
 		if _, ok := c.Policy.Meter(name); !ok {
 			all = append(all, Mistake{"a route uses a meter that this policy does not define. If the nodes' policy does not define it either, " +
 				"the route's requests get 500. Add the meter to a tier, and set the policy field to the nodes' policy file", []any{"pattern", r.Pattern, "meter", name}})
 		}
 		for _, t := range c.Policy.KeyTiers() {
-			if m := t.Meter(name); m != nil && m.Limit() < r.Meters[name] && !t.Shadow() && r.isFor(t) {
+			if m := t.Meter(name); m != nil && m.Limit() < r.Meters[name] && !t.Shadow() && r.IsFor(t) {
 				all = append(all, Mistake{"a route uses more units of a meter than a tier's smallest limit, " +
 					"so that tier's requests to the route always get 422: use fewer units, or raise the limit", []any{"pattern", r.Pattern, "meter", name, "tier", t.Name()}})
 			}
@@ -146,8 +98,8 @@ func (c *Config) meterMistakes(r *Route) (all []Mistake) {
 
 // misspelledMeters returns a mistake for each meter that no route takes, if its tier lacks one that a
 // route takes. Such a tier has no limit where it seems to have one. c must be valid.
-func (c *Config) misspelledMeters() (all []Mistake) {
-	taken := c.RouteMeters()
+func (c advisor) misspelledMeters() (all []Mistake) {
+	taken := c.routeMeters()
 	for _, t := range c.Policy.KeyTiers() {
 		lacking := slices.IndexFunc(taken, func(name string) bool { return t.Meter(name) == nil })
 		for _, m := range t.Meters() {
@@ -160,19 +112,14 @@ func (c *Config) misspelledMeters() (all []Mistake) {
 	return all
 }
 
-// isFor reports whether keys of tier t may use r.
-func (r *Route) isFor(t *limiter.Tier) bool {
-	return len(r.Tiers) == 0 || slices.Contains(r.Tiers, t.Name())
-}
-
 // TiersWithout returns the names of the tiers that may use r and do not limit this meter. It looks only at the tiers that keys
 // can have, and returns nil without a policy file. c.Policy must not be nil.
-func (c *Config) TiersWithout(r *Route, meter string) (names []string) {
+func (c *Config) TiersWithout(r *route.Rule, meter string) (names []string) {
 	if c.Policy.BuiltIn() {
 		return nil
 	}
 	for _, t := range c.Policy.KeyTiers() {
-		if r.isFor(t) && t.Meter(meter) == nil {
+		if r.IsFor(t) && t.Meter(meter) == nil {
 			names = append(names, t.Name())
 		}
 	}
@@ -184,11 +131,11 @@ var modelPaths = []string{"/v1/chat/completions", "/v1/completions", "/v1/respon
 
 // usageMistakes returns one mistake, which lists the paths, if a POST to some of modelPaths counts tokens, and a tier that
 // limits those tokens may use others that count none. Otherwise it returns nil. c must be valid.
-func (c *Config) usageMistakes() []Mistake {
-	table, _ := NewRouteTable(c.Routes)
-	routeOf := func(path string) *Route {
-		route, _ := table.Match(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}})
-		return route
+func (c advisor) usageMistakes() []Mistake {
+	table, _ := route.NewTable(c.Routes)
+	routeOf := func(path string) *route.Rule {
+		rule, _ := table.Match(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}})
+		return rule
 	}
 	var meter string
 	for _, path := range modelPaths {
@@ -197,7 +144,7 @@ func (c *Config) usageMistakes() []Mistake {
 	var uncounted []string
 	for _, path := range modelPaths {
 		r := routeOf(path)
-		if r.Usage == "" && slices.ContainsFunc(c.Policy.KeyTiers(), func(t *limiter.Tier) bool { return r.isFor(t) && t.Meter(meter) != nil }) {
+		if r.Usage == "" && slices.ContainsFunc(c.Policy.KeyTiers(), func(t *limiter.Tier) bool { return r.IsFor(t) && t.Meter(meter) != nil }) {
 			uncounted = append(uncounted, path)
 		}
 	}

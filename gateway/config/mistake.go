@@ -6,6 +6,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway/internal/apikey"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // A Mistake is a setting of a Config that is valid but probably wrong.
@@ -16,7 +17,12 @@ type Mistake struct {
 
 // Mistakes returns the probable mistakes in c, or nil. Among them are a route whose method no client uses, a route that costs
 // more than a tier's limit or names a meter that the policy lacks, and a short upstream key. c must be valid.
-func (c *Config) Mistakes() (all []Mistake) {
+func (c *Config) Mistakes() []Mistake { return advisor{c}.mistakes() }
+
+// An advisor finds the probable mistakes in a valid Config.
+type advisor struct{ *Config }
+
+func (c advisor) mistakes() (all []Mistake) {
 	warn := func(text string, details ...any) { all = append(all, Mistake{text, details}) }
 	if c.LimitingOff {
 		warn(LimitingOffWarning)
@@ -28,21 +34,21 @@ func (c *Config) Mistakes() (all []Mistake) {
 		warn("a single key can use up the whole fail-open allowance: make allowance.total larger than allowance.per_key",
 			"per_key", a.PerKey, "total", a.Total)
 	}
-	for _, route := range c.Routes {
-		if method := unusualMethod(route.Pattern); method != "" {
+	for _, r := range c.Routes {
+		if method := route.UnusualMethod(r.Pattern); method != "" {
 			warn("a route has an unusual HTTP method: check the spelling, because a misspelled method matches no requests",
-				"pattern", route.Pattern, "method", method)
+				"pattern", r.Pattern, "method", method)
 		}
-		if len(route.Tiers) > 0 && c.Policy.BuiltIn() {
+		if len(r.Tiers) > 0 && c.Policy.BuiltIn() {
 			warn("tiers does not restrict a route, because the gateway doesn't know the tier of any key: set policy to the nodes' policy file",
-				"pattern", route.Pattern)
+				"pattern", r.Pattern)
 		}
-		all = append(all, c.meterMistakes(&route)...)
-		all = append(all, c.alsoMistakes(&route)...)
-		if tiers := c.tiersBelowCost(&route); len(tiers) > 0 {
+		all = append(all, c.meterMistakes(&r)...)
+		all = append(all, c.alsoMistakes(&r)...)
+		if tiers := c.tiersBelowCost(&r); len(tiers) > 0 {
 			warn("a route costs more than a tier's smallest limit, so that tier's requests to the route always get 422: lower the cost, "+
 				"raise the limit, or restrict the route with tiers",
-				"pattern", route.Pattern, "cost", route.Cost, "tiers", strings.Join(tiers, ", "))
+				"pattern", r.Pattern, "cost", r.Cost, "tiers", strings.Join(tiers, ", "))
 		}
 	}
 	switch {
@@ -61,7 +67,7 @@ func (c *Config) Mistakes() (all []Mistake) {
 // tiersBelowCost returns the names of the tiers whose limit is below the cost of r, so that their requests can never pass. It
 // looks at the tiers of keys that may use the route, and on a public route at that of addresses. c must be valid. It leaves
 // out shadow tiers, which deny nothing.
-func (c *Config) tiersBelowCost(r *Route) (names []string) {
+func (c advisor) tiersBelowCost(r *route.Rule) (names []string) {
 	if r.Unlimited || r.Cost <= 1 || c.Policy.BuiltIn() {
 		return nil
 	}
@@ -70,7 +76,7 @@ func (c *Config) tiersBelowCost(r *Route) (names []string) {
 		tiers = append(tiers, addresses.Local)
 	}
 	for _, t := range tiers {
-		if t.Limit() < r.Cost && !t.Shadow() && r.isFor(t) {
+		if t.Limit() < r.Cost && !t.Shadow() && r.IsFor(t) {
 			names = append(names, t.Name())
 		}
 	}

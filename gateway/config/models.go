@@ -9,6 +9,7 @@ import (
 
 	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/gateway/internal/tokens"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 )
 
@@ -83,7 +84,7 @@ func (d *decoder) weight(f field, fallback modelapi.Weight) modelapi.Weight {
 }
 
 // modelProblems returns the problems of c.Models. c.Policy must not be nil.
-func (c *Config) modelProblems() (found []problem) {
+func (c validator) modelProblems() (found []problem) {
 	byLowerName := map[string]string{}
 	for _, m := range c.Models {
 		at, lower := yamlfile.Join("models", m.Name), strings.ToLower(m.Name)
@@ -104,8 +105,8 @@ func (c *Config) modelProblems() (found []problem) {
 }
 
 // modelMistakes returns the probable mistakes in c.Models.
-func (c *Config) modelMistakes() (all []Mistake) {
-	if len(c.Models) > 0 && !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Usage != "" }) {
+func (c advisor) modelMistakes() (all []Mistake) {
+	if len(c.Models) > 0 && !slices.ContainsFunc(c.Routes, func(r route.Rule) bool { return r.Usage != "" }) {
 		all = append(all, Mistake{Text: "models has no effect, because it applies only to routes with usage: add usage to the routes of your models"})
 	}
 	for _, m := range c.Models {

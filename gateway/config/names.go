@@ -15,7 +15,7 @@ import (
 const needsPolicy = "set policy to the nodes' policy file"
 
 // unknownTier returns a problem for the field at if the policy has no tier with this name.
-func (c *Config) unknownTier(at, name string) []problem {
+func (c validator) unknownTier(at, name string) []problem {
 	if _, ok := c.Policy.Tier(name); ok {
 		return nil
 	}
@@ -31,7 +31,7 @@ func (c *Config) unknownTier(at, name string) []problem {
 }
 
 // unknownMeter returns a problem for the field at if name is set, and can't be a meter of the nodes.
-func (c *Config) unknownMeter(at, name string) []problem {
+func (c validator) unknownMeter(at, name string) []problem {
 	if name == "" {
 		return nil
 	}
@@ -46,14 +46,14 @@ func (c *Config) unknownMeter(at, name string) []problem {
 
 // mayHaveOtherMeters reports whether the nodes may know meters that the gateway's policy doesn't have:
 // from their own policy file, or from the limits that a key lookup returns.
-func (c *Config) mayHaveOtherMeters() bool {
+func (c validator) mayHaveOtherMeters() bool {
 	_, hasCallLimits := c.Policy.CallLimits()
 	return c.Policy.BuiltIn() || hasCallLimits && c.Policy.MeterBounds() == nil && c.Policy.KeyLookup() != nil
 }
 
 // unverifiedMeters returns a mistake for each of the meters that unknownMeter has let pass although the
 // policy lacks it. user is the setting that names them.
-func (c *Config) unverifiedMeters(user string, names ...string) (all []Mistake) {
+func (c advisor) unverifiedMeters(user string, names ...string) (all []Mistake) {
 	for _, name := range names {
 		if _, ok := c.Policy.Meter(name); !ok {
 			all = append(all, Mistake{user + " uses a meter that this policy does not define. If the nodes don't know it either, " +

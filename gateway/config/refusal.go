@@ -32,7 +32,7 @@ func (f Refusal) MediaType() string {
 
 // refusalProblems returns the problems of c.Refusals, or nil: an unknown code, neither or both of message and body, a body that
 // is too long, or a type that is wrong or has no body.
-func (c *Config) refusalProblems() []problem {
+func (c validator) refusalProblems() []problem {
 	var found []problem
 	report := func(field, format string, args ...any) {
 		found = append(found, problem{Field: field, Text: fmt.Sprintf(format, args...)})

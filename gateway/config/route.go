@@ -1,179 +1,122 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 
-	"github.com/overten/sluice/gateway/route/pathmatch"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/internal/web/httptext"
+	"github.com/overten/sluice/limiter"
 )
 
-// A RouteTable finds the rules for a request. It is safe for concurrent use.
-type RouteTable struct {
-	routes   []Route
-	patterns pathmatch.Tree // their IDs are indexes of routes
+// This file reads and validates the fields of a route. Package route says what they mean.
+
+// route returns the route that the mapping f describes. It reports wrong fields, and a missing pattern, as problems of d; the
+// route must not be used then. It checks neither the pattern's syntax nor whether the fields fit together.
+func (d *decoder) route(f field) route.Rule {
+	var r route.Rule
+	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "also",
+		"api", "usage", "plain_usage", "max_answer_reservation", "show", "errors", "host")
+	if ok && !m.Get("pattern").Given() {
+		d.Report(f, "pattern is required")
+	}
+	d.text(m.Get("pattern"), &r.Pattern)
+	r.Run, r.Public, r.Unlimited = d.Bool(m.Get("run")), d.Bool(m.Get("public")), d.Bool(m.Get("unlimited"))
+	r.Meters = d.meters(m.Get("meters"))
+	r.Also = alsoDecoder{d, r.Pattern}.entries(m.Get("also"))
+	d.text(m.Get("api"), (*string)(&r.API))
+	d.text(m.Get("usage"), &r.Usage)
+	d.text(m.Get("plain_usage"), &r.PlainUsage)
+	d.number(m.Get("max_answer_reservation"), int64(limiter.MaxCost), &r.MaxAnswerReservation)
+	var show string
+	if f := m.Get("show"); d.text(f, &show) && show != "usage" {
+		d.Report(f, "must be usage, is %q", show)
+	}
+	r.ShowUsage = show != ""
+	r.PassErrors, r.KeepHost = d.choice(m.Get("errors"), "replace", "pass"), d.choice(m.Get("host"), "upstream", "keep")
+	r.ReplaceErrors = m.Get("errors").Given() && !r.PassErrors
+	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" && len(r.MeterNames()) > 0 {
+		r.MetersOnly = true
+	} else {
+		d.number(cost, int64(limiter.MaxCost), &r.Cost)
+	}
+	d.text(m.Get("cost_header"), &r.CostHeader)
+	r.Tiers = d.texts(m.Get("tiers"), "must list at least one tier: omit the field to allow all tiers")
+	return r
 }
 
-// DefaultRoute is the route of requests that no pattern matches.
-var DefaultRoute = &Route{}
-
-// NewRouteTable returns a table of routes, and the problems of their patterns. Routes with a problem are not in the
-// table. The table points into routes, which must not change afterwards.
-func NewRouteTable(routes []Route) (*RouteTable, []problem) {
-	t := &RouteTable{routes: routes}
-	accepted := http.NewServeMux()
-	var bad []problem
-	for i, r := range routes {
-		text := checkPattern(r.Pattern)
-		if text == "" && !registers(accepted, r.Pattern) {
-			text = describeConflict(r.Pattern, routes[:i])
+// routeProblems returns the problems of c.Routes, also of their patterns and meters, or nil. They have no Line, and may quote an
+// API key. c.Policy must not be nil.
+func (c validator) routeProblems() []problem {
+	var found []problem
+	report := func(field, format string, args ...any) {
+		found = append(found, problem{Field: field, Text: fmt.Sprintf(format, args...)})
+	}
+	if len(c.Routes) > maxRoutes {
+		report("routes", "must have at most %d entries, has %d", maxRoutes, len(c.Routes))
+		return found
+	}
+	for i, r := range c.Routes {
+		at := yamlfile.Index("routes", i)
+		found = append(found, within(at, r.MeterProblems())...)
+		found = append(found, showProblems(at, &r)...)
+		found = append(found, c.alsoProblems(at+".also", &r)...)
+		found = append(found, c.addedMeterProblems(at, &r)...)
+		if r.Unlimited && r.Run {
+			report(at+".unlimited", "a route with run cannot be unlimited, because the nodes enforce the concurrency limit")
 		}
-		if text != "" {
-			bad = append(bad, problem{Field: yamlfile.Index("routes", i) + ".pattern", Text: text})
-			continue
+		if r.Cost > uint32(limiter.MaxCost) {
+			report(at+".cost", "must be from 1 to %d, is %d", limiter.MaxCost, r.Cost)
 		}
-		t.patterns.Add(r.Pattern, pathmatch.Options{ID: i, NeedsSlash: r.Public || r.Unlimited})
-	}
-	return t, bad
-}
-
-// describeConflict returns the problem of a pattern that conflicts with one of the routes before it.
-func describeConflict(pattern string, before []Route) string {
-	const fix = "merge the two routes, or narrow one of them, for example by giving both the same method"
-	for _, other := range before {
-		pair := http.NewServeMux()
-		if registers(pair, other.Pattern) && !registers(pair, pattern) {
-			return fmt.Sprintf("%q and %q match some of the same requests, and neither pattern is more specific: %s", pattern, other.Pattern, fix)
+		if r.MaxAnswerReservation > uint32(limiter.MaxCost) {
+			report(at+".max_answer_reservation", "must be from 1 to %d, is %d", limiter.MaxCost, r.MaxAnswerReservation)
 		}
-	}
-	return fmt.Sprintf("%q matches some of the same requests as another pattern, and neither pattern is more specific: %s", pattern, fix)
-}
-
-// registers reports whether mux accepts pattern, and registers the pattern if so. ServeMux panics if it does not
-// accept one.
-func registers(mux *http.ServeMux, pattern string) (ok bool) {
-	defer func() { ok = recover() == nil }()
-	mux.Handle(pattern, http.NotFoundHandler())
-	return true
-}
-
-// Match returns the rules for r, which are never nil and must not be changed. If upstreams differ
-// over which route r is for, these are the strictest rules of all such routes: see package pathmatch.
-//
-// If plain is false, no rules are safe for r, and it must be rejected.
-func (t *RouteTable) Match(r *http.Request) (route *Route, plain bool) {
-	path := r.URL.EscapedPath()
-	var room [4]pathmatch.Candidate
-	candidates := t.patterns.Candidates(room[:0], r.Method, path)
-	route, plain = t.combine(candidates)
-	plain = plain && plainMethod(r.Method) && plainSegments(path) &&
-		t.overridesAgree(r.Header, path, candidates) && t.parametersAgree(r.Method, path, candidates)
-	return route, plain
-}
-
-// overlooked are the spellings in which the gateway serves its own route for usage.
-const overlooked = pathmatch.Escapes | pathmatch.DoubledSlash | pathmatch.EndSlash
-
-// combine returns a route with the rules of all candidates, and false if there can't be one.
-func (t *RouteTable) combine(candidates []pathmatch.Candidate) (*Route, bool) {
-	if len(candidates) == 0 {
-		return DefaultRoute, true
-	}
-	// The path is probably meant for a pattern that it respells, so that one gives the other settings.
-	likeliest := slices.MaxFunc(candidates, func(a, b pathmatch.Candidate) int { return cmp.Compare(a.Spelling, b.Spelling) })
-	route, ok := &t.routes[likeliest.ID()], true
-	if route.ShowUsage && len(candidates) == 1 && likeliest.Spelling&^overlooked == 0 {
-		return route, true
-	}
-	for _, c := range candidates {
-		if c.Spelling&pathmatch.Host != 0 && t.routes[c.ID()].readsPath() {
-			ok = false // upstreams differ over which segment has the value
+		if r.MaxAnswerReservation > 0 && r.Usage == "" {
+			report(at+".max_answer_reservation", "has no effect without usage, because it caps the tokens that usage reserves: "+
+				"add usage to this route, or remove this field")
 		}
-		if ok && c != likeliest {
-			route, ok = strictest(route, &t.routes[c.ID()])
+		if r.CostHeader != "" && !httptext.IsToken(r.CostHeader) {
+			report(at+".cost_header", "must be the name of a header, such as X-Request-Cost")
 		}
+		if r.Unlimited && (r.Cost > 0 || r.CostHeader != "") {
+			report(at+".unlimited", "an unlimited route is not counted, so it cannot have cost or cost_header")
+		}
+		switch {
+		case r.Public && r.Run:
+			report(at+".public", "a route with run cannot be public, because a run needs an API key")
+		case r.Public && len(r.Tiers) > 0:
+			report(at+".public", "a route with tiers cannot be public, because the tier comes from the API key")
+		}
+		if r.PlainUsage != "" && len(c.Models) == 0 {
+			report(at+".plain_usage", "would count the same tokens as usage, because no model has weights: add models, or remove this field")
+		}
+		found = append(found, c.tierProblems(at+".tiers", "route", r.Tiers)...)
 	}
-	if ok && !slices.ContainsFunc(candidates, func(c pathmatch.Candidate) bool { return c.Spelling == 0 }) {
-		route, ok = strictest(route, DefaultRoute)
-	}
-	if !ok {
-		return &Route{Pattern: route.Pattern, API: route.API}, false
-	}
-	return route, true
+	_, bad := route.NewTable(c.Routes)
+	return append(found, within("routes", bad)...)
 }
 
-// plainMethod reports whether all upstreams understand method as the gateway does. To many upstreams
-// post and POST are the same, and CONNECT has no path.
-func plainMethod(method string) bool {
-	return method == strings.ToUpper(method) && method != http.MethodConnect
+// showProblems returns the problems of a route with ShowUsage. at is its path in the file.
+func showProblems(at string, r *route.Rule) []problem {
+	switch fields := strings.Fields(r.Pattern); {
+	case !r.ShowUsage:
+	case len(fields) > 0 && fields[0] != http.MethodGet:
+		return []problem{{Field: at + ".pattern", Text: "must start with GET on a route with show, such as GET /v1/usage"}}
+	case r.Public:
+		return []problem{{Field: at + ".public", Text: "a route with show cannot be public, because it shows the usage of an API key: remove public"}}
+	case r.Run || r.Unlimited || r.Cost > 0 || r.CostHeader != "" || len(r.MeterNames()) > 0 || len(r.Also) > 0 || r.PassErrors || r.KeepHost:
+		return []problem{{Field: at + ".show", Text: "the gateway serves this route itself and does not count it: " +
+			"remove all fields except pattern, api and tiers"}}
+	}
+	return nil
 }
 
-// plainSegments reports whether all upstreams split an escaped path into the same segments. They
-// differ over dot segments and escaped separators.
-func plainSegments(path string) bool {
-	if !strings.HasPrefix(path, "/") {
-		return false
+// within returns the problems of the field at.
+func within(at string, problems []route.Problem) (found []problem) {
+	for _, p := range problems {
+		found = append(found, problem{Field: at + p.Field, Text: p.Text})
 	}
-	for segment := range strings.SplitSeq(path, "/") {
-		s, err := url.PathUnescape(segment)
-		if err != nil || s == "." || s == ".." || strings.ContainsAny(s, "/\\\x00") {
-			return false
-		}
-	}
-	return true
-}
-
-// maxOverrides limits the different methods that the headers of a request may name, because each
-// one costs a lookup of the whole path.
-const maxOverrides = 3
-
-// overridesAgree reports whether a request keeps its candidates if an upstream takes the method from
-// a header.
-func (t *RouteTable) overridesAgree(h http.Header, path string, candidates []pathmatch.Candidate) bool {
-	overrides := MethodOverrides(h)
-	slices.Sort(overrides)
-	if overrides = slices.Compact(overrides); len(overrides) > maxOverrides {
-		return false
-	}
-	for _, method := range overrides {
-		if !slices.Equal(t.patterns.Candidates(nil, strings.ToUpper(method), path), candidates) {
-			return false
-		}
-	}
-	return true
-}
-
-// parametersAgree reports whether a request keeps its candidates if an upstream ignores what follows
-// a semicolon in each segment.
-func (t *RouteTable) parametersAgree(method, path string, candidates []pathmatch.Candidate) bool {
-	if !strings.Contains(path, ";") {
-		return true
-	}
-	segments := strings.Split(path, "/")
-	for i, segment := range segments {
-		segments[i], _, _ = strings.Cut(segment, ";")
-	}
-	cut := strings.Join(segments, "/")
-	return plainSegments(cut) && slices.Equal(t.patterns.Candidates(nil, method, cut), candidates)
-}
-
-// MethodOverrides returns the methods that a request names in its headers. Some upstreams use them in place of the
-// request's own method.
-func MethodOverrides(h http.Header) []string {
-	var methods []string
-	for name, values := range h {
-		if !httptext.BeginsWithX(name) {
-			continue
-		}
-		switch httptext.PlainName(name) {
-		case "x-http-method-override", "x-http-method", "x-method-override":
-			methods = append(methods, values...)
-		}
-	}
-	return methods
+	return found
 }

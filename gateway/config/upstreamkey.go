@@ -44,7 +44,7 @@ var reservedHeaders = httptext.HeaderSet{
 
 // keyHeaderProblems returns the problem of c.UpstreamKeyHeader, or nil. It does not quote the value,
 // which may be the key by mistake.
-func (c *Config) keyHeaderProblems() []problem {
+func (c validator) keyHeaderProblems() []problem {
 	const examples = "such as Authorization, X-Api-Key or api-key"
 	var text string
 	switch name := c.UpstreamKeyHeader; {
@@ -68,7 +68,7 @@ func (c *Config) keyHeaderProblems() []problem {
 //
 // isReload says that a running gateway has had an upstream key before. It may lose its last customer,
 // because rejecting that policy would undo the revocation.
-func (c *Config) customerProblems(isReload bool) []problem {
+func (c validator) customerProblems(isReload bool) []problem {
 	text := "only customers get this key, and "
 	switch p := c.Policy; {
 	case c.UpstreamKey == "" || !c.clientsSendKeys() || c.looksUpAnyKeys() || p.ActiveKeys() > 0:

@@ -14,6 +14,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
@@ -61,16 +62,16 @@ func (f *alsoFlags) read(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv
 	} else if name := subject.Typed(cmd); name != "" {
 		return nil, fmt.Errorf("--%s: has no effect here: add --by customer or --by key if the entry has that part, or remove --%[1]s", name)
 	}
-	item := keyname.NewItem(f.tier)
-	for _, part := range f.by {
-		if item, err = addPart(item, part, who); err != nil {
+	item := selectedItem{entry: route.Also{Tier: f.tier}}
+	for _, text := range f.by {
+		if err := item.addPart(text, who); err != nil {
 			return nil, fmt.Errorf("--by: %w", err)
 		}
 	}
-	if f.owners, err = f.findOwners(cmd.Context(), admin, who); err != nil {
+	if f.owners, err = item.findOwners(cmd.Context(), admin, who); err != nil {
 		return nil, f.explain(err)
 	}
-	return &adminv1.InspectRequest{Key: cmp.Or(f.owners.countedAs, item.Key()), Tier: f.tier, WithRecentDenials: true}, nil
+	return &adminv1.InspectRequest{Key: cmp.Or(f.owners.countedAs, item.entry.ItemKey(who.owner(), item.values)), Tier: f.tier, WithRecentDenials: true}, nil
 }
 
 // explain makes a node's error about the tier name the flag.
@@ -88,6 +89,12 @@ type customer struct {
 	address      string // the address's key, for a request without an API key
 
 	verdict *adminv1.Verdict // about the key itself; nil if there is none
+}
+
+func (who customer) owner() *route.Owner {
+	owner := &route.Owner{Organization: who.organization, Address: who.address}
+	copy(owner.KeyHash[:], who.key)
+	return owner
 }
 
 func findCustomer(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.AdminServiceClient) (customer, error) {
@@ -119,26 +126,37 @@ func findCustomer(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.Admin
 	return who, nil
 }
 
-// addPart adds what one --by says to item. The error doesn't repeat the part, which may be a key by mistake.
-func addPart(item keyname.Item, part string, who customer) (keyname.Item, error) {
-	switch kind, value, _ := strings.Cut(part, "="); {
-	case (part == "customer" || part == "key") && who.address != "":
-		return item.Address(who.address), nil
-	case part == "customer" && who.organization != "":
-		return item.Organization(who.organization), nil
-	case (part == "customer" || part == "key") && len(who.key) == sha256.Size:
-		return item.APIKey([sha256.Size]byte(who.key)), nil
-	case part == "customer" || part == "key":
-		return item, errors.New("this count belongs to one API key: pass that key as --key")
-	case kind == "address":
-		address, err := addressKeyOf(value)
-		return item.Address(address), err
-	case kind == "route" && value != "":
-		return item.Route(value), nil
-	case (kind == "path" || kind == "query" || kind == "header") && value != "":
-		return item.Value(value), nil
+// A selectedItem is an entry of a route's also, and a value for each of its parts.
+type selectedItem struct {
+	entry  route.Also
+	values []string
+}
+
+// addPart adds what one --by says. The error doesn't repeat the text, which may be a key by mistake.
+func (s *selectedItem) addPart(text string, who customer) (err error) {
+	name, value, hasValue := strings.Cut(text, "=")
+	switch kind := route.PartKind(name); {
+	case (kind == route.ByCustomer || kind == route.ByKey) && !hasValue:
+		if who.address == "" && len(who.key) != sha256.Size && (kind == route.ByKey || who.organization == "") {
+			return errors.New("this count belongs to one API key: pass that key as --key")
+		}
+	case kind == route.ByAddress:
+		value, err = addressKeyOf(value)
+	case value == "" || !slices.Contains([]route.PartKind{route.ByRoute, route.ByPath, route.ByQuery, route.ByHeader}, kind):
+		return errors.New("must be customer, key, address=IP, route=PATTERN, path=VALUE, query=VALUE or header=VALUE")
 	}
-	return item, errors.New("must be customer, key, address=IP, route=PATTERN, path=VALUE, query=VALUE or header=VALUE")
+	s.entry.By, s.values = append(s.entry.By, route.Part{Kind: route.PartKind(name)}), append(s.values, value)
+	return err
+}
+
+// address returns the value of the last part that is an address, or "".
+func (s *selectedItem) address() string {
+	for i, part := range slices.Backward(s.entry.By) {
+		if part.Kind == route.ByAddress {
+			return s.values[i]
+		}
+	}
+	return ""
 }
 
 // addressKeyOf returns the key under which gateways count an address, which may be written as a key already.

@@ -1,11 +1,11 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/customer/policy"
@@ -13,47 +13,31 @@ import (
 )
 
 // alsoOwners is what the customer and the address of an item mean for its requests. A node can't
-// tell, because an item's key is a hash. These are the rules of the gateway's findItems.
+// tell, because an item's key is a hash.
 type alsoOwners struct {
 	blocked   *adminv1.Verdict // nil unless one of them is suspended or revoked
 	countedAs string           // the address's key, if its limits in the policy replace the item's
 }
 
-func (f *alsoFlags) findOwners(ctx context.Context, admin adminv1.AdminServiceClient, who customer) (owners alsoOwners, err error) {
+func (s *selectedItem) findOwners(ctx context.Context, admin adminv1.AdminServiceClient, who customer) (owners alsoOwners, err error) {
 	if owners.blocked, err = blockedCustomer(ctx, admin, who); err != nil {
 		return owners, err
 	}
-	address, onlyAddress := f.address()
-	if address == "" {
-		address, onlyAddress = who.address, false
-	}
+	address := cmp.Or(s.address(), who.address)
 	if address == "" {
 		return owners, nil
 	}
-	entry, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: address, Tier: f.tier})
+	entry, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: address, Tier: s.entry.Tier})
 	if err != nil || entry.GetSha256() == "" || entry.GetLookedUp() { // the policy doesn't list it
 		return owners, err
 	}
 	if owners.blocked == nil {
 		owners.blocked = blockedAddress(address, entry, who.address != "")
 	}
-	if onlyAddress && entry.GetStatus() == adminv1.KeyStatus_KEY_STATUS_ACTIVE && (entry.GetTier() != f.tier || entry.GetOwnLimits()) {
+	if entry.GetStatus() == adminv1.KeyStatus_KEY_STATUS_ACTIVE && s.entry.YieldsTo(entry.GetTier(), entry.GetOwnLimits()) {
 		owners.countedAs = address
 	}
 	return owners, nil
-}
-
-// address returns the key of the part address, or "". only says that the other parts are routes.
-func (f *alsoFlags) address() (key string, only bool) {
-	only = true
-	for _, part := range f.by {
-		if kind, value, _ := strings.Cut(part, "="); kind == "address" {
-			key, _ = addressKeyOf(value) // addPart has checked it
-		} else if kind != "route" {
-			only = false
-		}
-	}
-	return key, only
 }
 
 // blockingCause returns the cause in v that is a suspension or a revocation, or nil.

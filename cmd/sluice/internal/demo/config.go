@@ -7,6 +7,7 @@ import (
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 )
 
 // The API keys of the demo. They are public.
@@ -45,7 +46,7 @@ func GatewayConfig() (config.Config, error) {
 	c := config.Default()
 	c.Policy = p
 	c.Anonymous = config.Anonymous{Tier: "anonymous"}
-	c.Routes = []config.Route{
+	c.Routes = []route.Rule{
 		{Pattern: "GET /{$}", Public: true},
 		{Pattern: "POST /excel/generate", Run: true},
 		{Pattern: "POST /templates", Tiers: []string{"enterprise"}},

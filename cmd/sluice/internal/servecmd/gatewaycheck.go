@@ -14,6 +14,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -57,61 +58,17 @@ var everyPath = regexp.MustCompile(`^/(\{[^/]+\.\.\.\})?$`)
 func printGatewayConfig(w io.Writer, c *config.Config) error {
 	rows := [][]string{{"route", "cost", "allowed for"}}
 	routes := c.Routes
-	if !slices.ContainsFunc(routes, func(r config.Route) bool { return everyPath.MatchString(r.Pattern) }) {
-		routes = append(slices.Clip(routes), config.Route{Pattern: "all others"})
+	if !slices.ContainsFunc(routes, func(r route.Rule) bool { return everyPath.MatchString(r.Pattern) }) {
+		routes = append(slices.Clip(routes), route.Rule{Pattern: "all others"})
 	}
 	for _, r := range routes {
-		takes, who := fmt.Sprint(max(r.Cost, 1)), "keys of all tiers"
-		if r.MetersOnly {
-			takes = "0"
-		}
-		for _, name := range slices.Sorted(maps.Keys(r.Meters)) {
-			takes += fmt.Sprintf(";%s=%d", name, r.Meters[name])
-		}
-		if r.Usage != "" {
-			takes += ", plus the response's usage on " + r.Usage
-		}
-		if r.Usage != "" && len(c.Models) > 0 {
-			takes += " weighted by model price"
-		}
-		if r.PlainUsage != "" {
-			takes += ", and unweighted on " + r.PlainUsage
-		}
-		if r.MaxAnswerReservation > 0 {
-			takes += fmt.Sprintf(" (reserves at most %d per response)", r.MaxAnswerReservation)
-		}
-		if r.CostHeader != "" {
-			takes += ", then the value of " + r.CostHeader
-		}
-		if r.Run {
-			takes += ", and a run"
-		}
-		switch {
-		case r.ShowUsage:
-			takes = "nothing, and shows the key's usage"
-		case r.Unlimited:
-			takes = "nothing"
-		case c.LimitingOff:
-			takes = "nothing while limiting is off"
-		}
-		if len(r.Tiers) > 0 {
-			who = "keys of " + strings.Join(r.Tiers, ", ")
-		}
-		if r.Public {
-			who = "everybody"
-		}
-		for _, meter := range []string{r.Usage, r.PlainUsage} {
-			if tiers := c.TiersWithout(&r, meter); meter != "" && len(tiers) > 0 {
-				who += fmt.Sprintf("; no %s limit for %s", meter, strings.Join(tiers, ", "))
-			}
-		}
-		rows = append(rows, []string{r.Pattern, takes, who})
+		rows = append(rows, []string{r.Pattern, costText(c, &r), callersText(c, &r)})
 	}
 	_, err := fmt.Fprintln(w, cli.Table("", rows))
 	if len(c.Models) > 0 {
 		fmt.Fprintln(w, priceTable(c.Models))
 	}
-	if slices.ContainsFunc(c.Routes, func(r config.Route) bool { return len(r.Also) > 0 }) {
+	if slices.ContainsFunc(c.Routes, func(r route.Rule) bool { return len(r.Also) > 0 }) {
 		fmt.Fprintln(w, alsoTable(c.Routes))
 	}
 	printKeyRules(w, c)
@@ -137,8 +94,55 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 	return errors.Join(err, failed)
 }
 
+// costText says what a request on the route takes from its limits.
+func costText(c *config.Config, r *route.Rule) string {
+	switch {
+	case r.ShowUsage:
+		return "nothing, and shows the key's usage"
+	case r.Unlimited:
+		return "nothing"
+	case c.LimitingOff:
+		return "nothing while limiting is off"
+	}
+	price := r.Price(r.Usage != "")
+	text := fmt.Sprint(price.Cost)
+	for _, name := range slices.Sorted(maps.Keys(price.Meters)) {
+		text += fmt.Sprintf(";%s=%d", name, price.Meters[name])
+	}
+	if r.Usage != "" {
+		text += ", plus the response's usage on " + r.Usage + cli.TextUnless(len(c.Models) == 0, " weighted by model price")
+	}
+	if r.PlainUsage != "" {
+		text += ", and unweighted on " + r.PlainUsage
+	}
+	if r.MaxAnswerReservation > 0 {
+		text += fmt.Sprintf(" (reserves at most %d per response)", r.MaxAnswerReservation)
+	}
+	if price.Estimated {
+		text += ", then the value of " + r.CostHeader
+	}
+	if price.Run {
+		text += ", and a run"
+	}
+	return text
+}
+
+// callersText says who may use the route.
+func callersText(c *config.Config, r *route.Rule) string {
+	text := "keys of " + cmp.Or(strings.Join(r.Tiers, ", "), "all tiers")
+	if r.Public {
+		text = "everybody"
+	}
+	for _, meter := range []string{r.Usage, r.PlainUsage} {
+		if tiers := c.TiersWithout(r, meter); meter != "" && len(tiers) > 0 {
+			text += fmt.Sprintf("; no %s limit for %s", meter, strings.Join(tiers, ", "))
+		}
+	}
+	return text
+}
+
 // alsoTable lists the further limits of routes.
-func alsoTable(routes []config.Route) string {
+func alsoTable(routes []route.Rule) string {
 	rows := [][]string{{"route", "also limited by", "one count for each", "applies to"}}
 	for _, r := range routes {
 		for _, a := range r.Also {

@@ -193,6 +193,7 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 	run.logReady()
 	tasks.Go(func() { run.readiness.Run(served, limiter, &run.config, run.log) })
 	tasks.Go(func() { reporter.Run(served, gw) })
+	tasks.Go(func() { reporter.ComparePolicies(served, gw) })
 	tasks.Go(func() {
 		reporter.RunCredentials(served, func() []secure.Condition { return run.credentialConditions(gw) })
 	})

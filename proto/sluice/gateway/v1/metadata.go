@@ -1,4 +1,4 @@
-// Package gatewayv1 has what only sluice gateway sends to nodes: its reports, and the mark on its calls.
+// Package gatewayv1 has the private protocol between sluice gateway and the nodes.
 package gatewayv1
 
 // LookedUp is the name of the gRPC metadata, with any value, by which the gateway tells nodes that

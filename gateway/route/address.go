@@ -1,4 +1,4 @@
-package gateway
+package route
 
 import (
 	"crypto/sha256"
@@ -56,15 +56,23 @@ func contains(networks []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// addressKeyOf returns the key under which the client that sent req is counted by its address.
-func (r *rules) addressKeyOf(req *http.Request) string {
-	return keyname.AddressKey(clientAddress(req, r.TrustedProxies))
+// IsTrusted reports whether the peer that sent r is one of the trusted proxies.
+func IsTrusted(r *http.Request, trusted []netip.Prefix) bool {
+	return contains(trusted, parseHop(r.RemoteAddr))
 }
 
-// entryOfAddress returns the policy's entry for a result of addressKeyOf. It is zero if there is none.
-func (r *rules) entryOfAddress(key string) policy.Resolution {
-	if r.Policy.Keys() == 0 {
+// AddressKey returns the key under which the client that sent r is counted by its address.
+func AddressKey(r *http.Request, trusted []netip.Prefix) string {
+	return keyname.AddressKey(clientAddress(r, trusted))
+}
+
+// PeerKey returns the key of a connection's remote address.
+func PeerKey(remoteAddr string) string { return keyname.AddressKey(parseHop(remoteAddr)) }
+
+// AddressEntry returns the policy's entry for a result of AddressKey. It is zero if there is none.
+func AddressEntry(p *policy.Policy, key string) policy.Resolution {
+	if p.Keys() == 0 {
 		return policy.Resolution{}
 	}
-	return r.Policy.Listed(sha256.Sum256([]byte(key)))
+	return p.Listed(sha256.Sum256([]byte(key)))
 }

@@ -1,4 +1,4 @@
-package config
+package route
 
 import (
 	"cmp"
@@ -9,7 +9,7 @@ import (
 // strictest returns a route that has the rules of both a and b, for a request that an upstream may
 // take for either. It returns false if no route can have both. The settings that limit nothing,
 // such as KeepHost, are those of a.
-func strictest(a, b *Route) (*Route, bool) {
+func strictest(a, b *Rule) (*Rule, bool) {
 	both := *a
 	both.ShowUsage = false
 	both.Public = a.Public && b.Public
@@ -17,7 +17,7 @@ func strictest(a, b *Route) (*Route, bool) {
 	both.Run = a.Run || b.Run
 	both.Meters = largerUnits(a.Meters, b.Meters)
 	ok := both.restrictTiers(b) && both.raiseCost(a, b) && both.addUsage(b) && both.addAlso(b)
-	return &both, ok && len(both.meterProblems("")) == 0
+	return &both, ok && len(both.MeterProblems()) == 0
 }
 
 func largerUnits(a, b map[string]uint32) map[string]uint32 {
@@ -32,13 +32,13 @@ func largerUnits(a, b map[string]uint32) map[string]uint32 {
 }
 
 // addAlso gives r the further limits of other too. It returns false if there would be too many.
-func (r *Route) addAlso(other *Route) bool {
+func (r *Rule) addAlso(other *Rule) bool {
 	r.Also = slices.Concat(r.Also, other.Also)
 	return len(r.Also) <= MaxAlso
 }
 
 // restrictTiers keeps the tiers that may use other too. It returns false if there are none.
-func (r *Route) restrictTiers(other *Route) bool {
+func (r *Rule) restrictTiers(other *Rule) bool {
 	switch {
 	case len(other.Tiers) == 0:
 		return true
@@ -52,18 +52,18 @@ func (r *Route) restrictTiers(other *Route) bool {
 
 // raiseCost gives r the higher cost of a and b. It returns false if the upstream could report a cost
 // for one route that undercuts the other's.
-func (r *Route) raiseCost(a, b *Route) bool {
+func (r *Rule) raiseCost(a, b *Rule) bool {
 	r.Cost = max(a.Cost, b.Cost)
 	r.MetersOnly = !r.Unlimited && (a.MetersOnly || a.Unlimited) && (b.MetersOnly || b.Unlimited)
 	r.CostHeader = cmp.Or(a.CostHeader, b.CostHeader)
-	agrees := func(route *Route) bool {
+	agrees := func(route *Rule) bool {
 		return route.CostHeader == r.CostHeader || route.CostHeader == "" && route.Cost <= 1
 	}
 	return agrees(a) && agrees(b)
 }
 
 // addUsage makes r count the tokens that other counts. It returns false if they use different meters.
-func (r *Route) addUsage(other *Route) bool {
+func (r *Rule) addUsage(other *Rule) bool {
 	switch {
 	case other.Usage == "":
 		return true

@@ -1,4 +1,4 @@
-package config
+package route
 
 import (
 	"fmt"
@@ -41,10 +41,10 @@ func isClean(p string) bool {
 var usualMethods = strings.Fields("GET HEAD POST PUT PATCH DELETE OPTIONS TRACE QUERY " +
 	"PROPFIND PROPPATCH MKCOL COPY MOVE LOCK UNLOCK REPORT SEARCH ACL MKCALENDAR PURGE")
 
-// unusualMethod returns the method of pattern if it is not among usualMethods, else "". A pattern without a method gives "" too.
+// UnusualMethod returns the method of pattern if it is not among usualMethods, else "". A pattern without a method gives "" too.
 // checkPattern must have accepted pattern. Without a warning about it a misspelled method would silently leave the paths of its
 // route open to all tiers.
-func unusualMethod(pattern string) string {
+func UnusualMethod(pattern string) string {
 	method := patternParts.FindStringSubmatch(pattern)[1]
 	if slices.Contains(usualMethods, method) {
 		return ""

@@ -1,4 +1,4 @@
-package config
+package route
 
 import (
 	"net/http"
@@ -8,7 +8,7 @@ import (
 )
 
 // match returns the result of Match for a request such as "GET /a".
-func match(t interface{ Fatal(...any) }, table *RouteTable, request string) (*Route, bool) {
+func match(t interface{ Fatal(...any) }, table *Table, request string) (*Rule, bool) {
 	method, path, _ := strings.Cut(request, " ")
 	u, err := url.ParseRequestURI(path)
 	if err != nil {
@@ -49,7 +49,7 @@ func TestPlainSegments(t *testing.T) {
 // A request with a path parameter is refused only if the parameter hides its route from upstreams that cut parameters
 // off.
 func TestPathParameters(t *testing.T) {
-	routes, problems := NewRouteTable([]Route{{Pattern: "POST /templates"}, {Pattern: "/files/"}})
+	routes, problems := NewTable([]Rule{{Pattern: "POST /templates"}, {Pattern: "/files/"}})
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}
@@ -66,10 +66,10 @@ func TestPathParameters(t *testing.T) {
 }
 
 func TestMostSpecificRouteCounts(t *testing.T) {
-	routes := []Route{
+	routes := []Rule{
 		{Pattern: "/files/"}, {Pattern: "GET /files/{id}"}, {Pattern: "/files/{id}"}, {Pattern: "GET /files/all"},
 	}
-	table, bad := NewRouteTable(routes)
+	table, bad := NewTable(routes)
 	if len(bad) > 0 {
 		t.Fatal(bad)
 	}

@@ -1,4 +1,4 @@
-package config
+package route
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 
 func TestRulesOfRespelledPaths(t *testing.T) {
 	pro := []string{"pro"}
-	table, problems := NewRouteTable([]Route{
+	table, problems := NewTable([]Rule{
 		{Pattern: "/admin/", Tiers: pro}, {Pattern: "GET /admin/status"},
 		{Pattern: "GET /reports", Cost: 5}, {Pattern: "/reports/", Cost: 2}, {Pattern: "GET /reports.pdf", Cost: 3},
 		{Pattern: "GET /health", Public: true, Unlimited: true}, {Pattern: "/docs/", Public: true},
@@ -30,7 +30,7 @@ func TestRulesOfRespelledPaths(t *testing.T) {
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}
-	for want, paths := range map[*Route][]string{
+	for want, paths := range map[*Rule][]string{
 		{}:                              {"/Admin/status", "/administrator", "/reportsx", "/admin.json/users", "/.json"},
 		{Tiers: pro}:                    {"/admin", "/Admin/users", "/ADMIN", "//host/admin/users", "/admin.json", "/admin/Status", "/admin/status/"},
 		{Cost: 5}:                       {"/reports", "/REPORTS", "/reports/", "//reports//", "/%72eports", "/report%C5%BF", "/reports%20", "/reports.a.b"},
@@ -59,14 +59,14 @@ func TestRulesOfRespelledPaths(t *testing.T) {
 }
 
 func TestRootOfAnUnlimitedSubtreeKeepsItsTiers(t *testing.T) {
-	table, _ := NewRouteTable([]Route{{Pattern: "/admin/"}, {Pattern: "GET /admin/", Unlimited: true, Tiers: []string{"pro"}}})
+	table, _ := NewTable([]Rule{{Pattern: "/admin/"}, {Pattern: "GET /admin/", Unlimited: true, Tiers: []string{"pro"}}})
 	if route, plain := match(t, table, "GET /admin"); !plain || route.Unlimited || len(route.Tiers) != 1 {
 		t.Errorf("%+v, %v", route, plain)
 	}
 }
 
 func TestContradictoryRoutesRejectOnlyRespelledPaths(t *testing.T) {
-	for name, routes := range map[string][2]Route{
+	for name, routes := range map[string][2]Rule{
 		"tiers":        {{Tiers: []string{"free"}}, {Tiers: []string{"pro"}}},
 		"usage":        {{API: modelapi.OpenAI, Usage: "tokens"}, {API: modelapi.OpenAI, Usage: "credits"}},
 		"cost headers": {{CostHeader: "X-Cost"}, {CostHeader: "X-Price"}},
@@ -74,7 +74,7 @@ func TestContradictoryRoutesRejectOnlyRespelledPaths(t *testing.T) {
 		"a fixed use":  {{Meters: map[string]uint32{"tokens": 9}}, {API: modelapi.OpenAI, Usage: "tokens"}},
 	} {
 		routes[0].Pattern, routes[1].Pattern = "/", "/a"
-		table, _ := NewRouteTable(routes[:])
+		table, _ := NewTable(routes[:])
 		for path, want := range map[string]bool{"/a": true, "/b/": true, "/A": false, "/a/": false} {
 			if _, plain := match(t, table, "POST "+path); plain != want {
 				t.Errorf("%s: %s is accepted: %v, want %v", name, path, plain, want)
@@ -85,15 +85,15 @@ func TestContradictoryRoutesRejectOnlyRespelledPaths(t *testing.T) {
 
 // An api is a generated table of routes, with an http.ServeMux as the oracle for paths as they are written.
 type api struct {
-	table  *RouteTable
+	table  *Table
 	mux    *http.ServeMux
-	routes map[string]*Route // by pattern
+	routes map[string]*Rule // by pattern
 }
 
 // drawAPI generates routes whose patterns are made of words, and have one of these endings.
 func drawAPI(t *rapid.T, words, endings []string) *api {
-	a := &api{mux: http.NewServeMux(), routes: map[string]*Route{}}
-	var routes []Route
+	a := &api{mux: http.NewServeMux(), routes: map[string]*Rule{}}
+	var routes []Rule
 	for range rapid.IntRange(0, 10).Draw(t, "routes") {
 		route := drawRules(t)
 		route.Pattern = rapid.SampledFrom([]string{"", "", "GET ", "HEAD ", "POST "}).Draw(t, "method")
@@ -105,16 +105,16 @@ func drawAPI(t *rapid.T, words, endings []string) *api {
 			routes, a.routes[route.Pattern] = append(routes, route), &route
 		}
 	}
-	var problems []problem
-	if a.table, problems = NewRouteTable(routes); len(problems) > 0 {
+	var problems []Problem
+	if a.table, problems = NewTable(routes); len(problems) > 0 {
 		t.Fatal(problems)
 	}
 	return a
 }
 
-func drawRules(t *rapid.T) Route {
+func drawRules(t *rapid.T) Rule {
 	units := rapid.Uint32Range(1, 9)
-	r := Route{Public: rapid.Bool().Draw(t, "public")}
+	r := Rule{Public: rapid.Bool().Draw(t, "public")}
 	if !r.Public {
 		r.Tiers = rapid.SampledFrom([][]string{nil, nil, {"pro"}, {"pro", "free"}, {"free"}}).Draw(t, "tiers")
 	}
@@ -134,9 +134,9 @@ func drawRules(t *rapid.T) Route {
 }
 
 // routeOf returns the route that http.ServeMux has for a request.
-func (a *api) routeOf(method, path string) *Route {
+func (a *api) routeOf(method, path string) *Rule {
 	_, pattern := a.mux.Handler(httptest.NewRequest(method, path, nil))
-	return cmp.Or(a.routes[pattern], DefaultRoute)
+	return cmp.Or(a.routes[pattern], Default)
 }
 
 // exempts reports whether a public or unlimited pattern matches a request without a redirect.
@@ -153,15 +153,15 @@ func (a *api) exempts(method, path string) bool {
 }
 
 // milder returns a rule in which got is milder than want, or "".
-func milder(got, want *Route) string {
-	allows := func(r *Route, tier string) bool { return len(r.Tiers) == 0 || slices.Contains(r.Tiers, tier) }
-	cost := func(r *Route) uint32 {
+func milder(got, want *Rule) string {
+	allows := func(r *Rule, tier string) bool { return len(r.Tiers) == 0 || slices.Contains(r.Tiers, tier) }
+	cost := func(r *Rule) uint32 {
 		if r.Unlimited || r.MetersOnly {
 			return 0
 		}
 		return max(r.Cost, 1)
 	}
-	reserved := func(r *Route) uint32 { return cmp.Or(r.MaxAnswerReservation, modelapi.MaxTokens) }
+	reserved := func(r *Rule) uint32 { return cmp.Or(r.MaxAnswerReservation, modelapi.MaxTokens) }
 	for rule, isMilder := range map[string]bool{
 		"public":      got.Public && !want.Public,
 		"unlimited":   got.Unlimited && !want.Unlimited,
@@ -242,7 +242,7 @@ func TestListedSpellingsKeepTheirRoutes(t *testing.T) {
 }
 
 func TestMatchingAPlainPathAllocatesNothing(t *testing.T) {
-	table, _ := NewRouteTable([]Route{{Pattern: "/"}, {Pattern: "/files/"}, {Pattern: "GET /files/{id}"}})
+	table, _ := NewTable([]Rule{{Pattern: "/"}, {Pattern: "/files/"}, {Pattern: "GET /files/{id}"}})
 	r := httptest.NewRequest("GET", "/files/AbC.json", nil)
 	if allocations := testing.AllocsPerRun(100, func() { table.Match(r) }); allocations > 0 {
 		t.Errorf("%v allocations", allocations)

@@ -19,7 +19,7 @@ import (
 // transport has not begun to read is discarded by the exchange's writer.
 type upload struct {
 	io.ReadCloser
-	exchange *exchange
+	call     *forwarding
 	cancel   context.CancelCauseFunc
 	trailer  http.Header // of the request to the upstream; Read sets its values at the end of the body
 	declined bool        // the upstream has responded, and closes its connection
@@ -31,20 +31,19 @@ type upload struct {
 	begun bool       // Read was called
 }
 
-// newUpload returns an upload of the request's body. The upload's Read calls cancel with errUploadTooLarge once the body
-// exceeds the tier's max_body. x.caller.Tier must not be nil. It does not change x: the caller stores the upload in x.out.upload,
-// and makes it the body for the upstream.
-func (x *exchange) newUpload(cancel context.CancelCauseFunc) *upload {
-	body := x.request.Body
-	if x.inspector != nil { // it has read the beginning of the body
-		body = x.inspector.rewind(body)
+// newUpload returns an upload of the request's body. Its Read calls cancel with errUploadTooLarge once
+// the body exceeds the tier's max_body.
+func newUpload(f *forwarding, cancel context.CancelCauseFunc) *upload {
+	body := f.in.http.Body
+	if f.match.inspector != nil { // it has read the beginning of the body
+		body = f.match.inspector.rewind(body)
 	}
-	return &upload{ReadCloser: x.limitBody(body), exchange: x, cancel: cancel}
+	return &upload{ReadCloser: f.in.limitBody(body, f.match.caller.maxBody()), call: f, cancel: cancel}
 }
 
 // Read reads the client's body for the transport, which may call it while the response is being sent. At the end of the body
 // it fills u.trailer and sets u.complete. If the body is too large, it cancels the call of the upstream; at other errors of
-// the body it sets the exchange's uploadBroke. Once the upload is stopped, it returns http.ErrBodyReadAfterClose. It locks u.mu
+// the body it sets the call's uploadBroke. Once the upload is stopped, it returns http.ErrBodyReadAfterClose. It locks u.mu
 // itself, and holds it while it blocks.
 func (u *upload) Read(b []byte) (int, error) {
 	u.mu.Lock()
@@ -59,16 +58,16 @@ func (u *upload) Read(b []byte) (int, error) {
 	case err == nil:
 	case err == io.EOF:
 		for name := range u.trailer {
-			u.trailer[name] = u.exchange.request.Trailer[name]
+			u.trailer[name] = u.call.in.http.Trailer[name]
 		}
 		u.complete.Store(true)
-		if u.exchange.hasEndlessUpload() {
-			u.exchange.ceiling.restart(u.exchange.rules.SyncCeiling)
+		if u.call.in.hasEndlessUpload() {
+			u.call.out.ceiling.restart(u.call.in.rules.SyncCeiling)
 		}
 	case errors.As(err, &tooLarge):
 		u.cancel(errUploadTooLarge)
 	case !u.unwanted.Load():
-		u.exchange.uploadBroke.Store(true)
+		u.call.uploadBroke.Store(true)
 	}
 	return n, err
 }
@@ -77,7 +76,7 @@ func (u *upload) Read(b []byte) (int, error) {
 // body. Call it before the response's header is written. After that, net/http fails the reads of a body
 // that it hasn't asked for, and the transport would cut off the upstream's response.
 func (u *upload) askClient() {
-	if r := u.exchange.request; reply.ExpectsContinue(r) && !u.declined && !u.stopped.Load() {
+	if r := u.call.in.http; reply.ExpectsContinue(r) && !u.declined && !u.stopped.Load() {
 		_, _ = r.Body.Read(nil) // net/http asks at the first read, and only once
 	}
 }
@@ -133,56 +132,4 @@ func uploadRefusal(err error) *contract.Error {
 		return &contract.Error{Code: contract.InvalidRequest, Message: "The body of the request took too long."}
 	}
 	return &contract.Error{Code: contract.InvalidRequest, Message: "The body of the request could not be read."}
-}
-
-// A download is the body of the upstream's response, as it is copied to the client. When it has been read to its end,
-// it settles the run's lease before the last bytes are sent. So a client that starts its next run after the response
-// finds the slot free.
-//
-// It also lifts the ceiling then. The ceiling sets a read deadline, at which net/http would close a connection that
-// may bring another request.
-type download struct {
-	io.ReadCloser
-	exchange *exchange
-	response *http.Response
-}
-
-// Read returns more of the response's body. Before it returns io.EOF it filters the trailer, lifts the ceiling and settles the
-// lease, which may wait for the limiter. If the upstream breaks off, Read logs the error and sets the exchange's brokeOff.
-func (d *download) Read(b []byte) (int, error) {
-	n, err := d.ReadCloser.Read(b)
-	if err != nil && err != io.EOF && d.exchange.endGRPCStream(d.response, err) {
-		err = io.EOF
-	}
-	switch {
-	case err == nil:
-		d.exchange.progress()
-	case err == io.EOF:
-		d.exchange.filterTrailer(d.response.Trailer)
-		d.exchange.ceiling.lift()
-		d.exchange.settle()
-		if !d.exchange.endless {
-			d.exchange.ceiling.boundLastBytes(time.Now())
-		}
-	case context.Cause(d.exchange.ctx) == nil:
-		d.exchange.brokeOff = true
-		d.exchange.warn("the upstream's response ended unexpectedly", err)
-	case errors.Is(context.Cause(d.exchange.ctx), errCeiling):
-		d.exchange.warn("the upstream exceeded sync_ceiling in the middle of its response", d.exchange.ceilingError())
-	}
-	return n, err
-}
-
-// progress must be called whenever more of the upstream's response has come. On a route with API it
-// restarts the ceiling, so that a response may take any time as long as it isn't silent.
-//
-// It settles the lease as soon as an inspector knows the final usage, because clients may not wait for
-// the end of the body. That may wait for the limiter. With a CostHeader, a trailer may still follow.
-func (x *exchange) progress() {
-	if x.api != nil {
-		x.ceiling.restart(x.rules.SyncCeiling)
-	}
-	if x.inspector != nil && x.ticket.Lease() != nil && x.route.CostHeader == "" && x.inspector.complete() {
-		x.settle()
-	}
 }

@@ -1,0 +1,81 @@
+package gateway
+
+import (
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/client/admit/grpcreply"
+	"github.com/overten/sluice/gateway/route"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A match is what a request is, and what it would take from which limits.
+type match struct {
+	caller    caller
+	rule      *route.Rule
+	preflight bool // it counts against the address's limit of preflights
+	limits    route.Limits
+	// rejection is the error that the request gets even if its limits allow it. nil: it is forwarded.
+	rejection *contract.Error
+
+	// These are zero on a plain route: see extension.go.
+	api       foreignAPI
+	inspector inspector
+	reading   reading
+}
+
+// identify finds the request's key, plan and route, and whether it must be rejected whatever is left
+// of its limits. It waits for the lookup of a new key.
+func identify(in *request) match {
+	keepEscapes(in.http.URL)
+	rule, plain := in.rules.routes.Match(in.http)
+	hidesKey := in.findHiddenKey(rule.Public && plain)
+	m := match{caller: in.rules.callerOf(in), rule: rule}
+	m.caller.hidesKey = hidesKey
+	if m.preflight = m.caller.Anonymous && !hidesKey && in.rules.preflight(in.http); m.preflight {
+		m.rule, rule = in.rules.preflightRoute(in.http), &route.Rule{Public: true}
+	} else {
+		m.caller.lookUp(in)
+		m.caller.restrictUnknownKey(in.rules, rule)
+	}
+	m.rejection = m.caller.rejection(in.http, rule, plain)
+	if m.api = foreignAPIOf(&m, in.rules.Refusals); m.api != nil {
+		in.grpc = grpcreply.None // its errors have the API's format, whatever the client asks for
+	}
+	return m
+}
+
+// listLimits returns m with the limits of its request, or with the reason why they can't be known.
+func listLimits(in *request, m match) match {
+	if m.rejection == nil && !m.preflight {
+		m.limits, m.rejection = m.rule.Limits(in.http, &m.caller.Caller, in.rules.routeSettings())
+		m.caller.judgedByAddress = m.rejection == route.AddressBlocked
+	}
+	return m
+}
+
+// showsUsage reports whether the gateway responds with the caller's usage.
+func (m *match) showsUsage() bool { return m.rule.ShowUsage && m.rejection == nil && !m.preflight }
+
+// unlimited reports whether the request passes without a call of a node.
+func (m *match) unlimited(r *rules) bool { return m.rule.Unlimited || r.LimitingOff }
+
+// own returns the caller's limit. Preflights count apart from other requests.
+func (m *match) own() route.Limit {
+	own := m.caller.Own()
+	if m.preflight {
+		own.Key = "preflights of " + own.Key
+	}
+	return own
+}
+
+// culprit returns the item that denies the request or would deny it, or nil if that is the caller or
+// its organization.
+func (m *match) culprit(v *admit.Verdict) *route.Limit {
+	i := v.Culprit - 1
+	if m.caller.Shared.Tier != nil {
+		i--
+	}
+	if i < 0 {
+		return nil
+	}
+	return &m.limits.Items[i]
+}

@@ -1,0 +1,67 @@
+package gateway
+
+import (
+	"errors"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/client/admit/failopen"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A gateway without a policy file learns from the nodes what the policy would have told it. This file
+// has that for a key's status and for addresses. visitor.go has it for unknown keys on public routes,
+// bodylimit.go for max_body, and anonymous.go for the tier of addresses.
+
+// needsNodesStatus reports whether only the nodes can tell if a request that isn't counted has a
+// key that may be used.
+func (q *inquiry) needsNodesStatus() bool {
+	return q.caller.standIn && !q.caller.Anonymous && q.unlimited(q.in.rules) && !q.rule.Public && q.rejection == nil
+}
+
+// askForStatus returns the verdict about such a request. It takes nothing from a limit, or from the
+// fail-open allowance. The request passes if its key is used up, and if no node responds.
+func (q *inquiry) askForStatus(req *admit.Request) admit.Verdict {
+	d, err := q.in.gateway.limiter.Check(failopen.WithRejected(q.in.http.Context()), peekAt(q.caller.Own()))
+	if err != nil && !errors.Is(err, client.ErrUndecided) && !q.in.rules.LimitingOff {
+		return admit.Verdict{Err: err} // the nodes reject the call itself, so nobody has checked the key
+	}
+	switch d.Reason {
+	case client.KeyUnknown, client.KeyRevoked, client.KeySuspended, client.LookupPending:
+		return admit.Local(req, d)
+	}
+	q.applyNodesMaxBody(&d)
+	return admit.Local(req, client.Decision{Allowed: true})
+}
+
+// nodesCannotCount reports whether the caller is an address that the nodes are unable to count, because
+// their policy requires all keys to be listed or lacks the tier of addresses. reason and err are their
+// response. It warns unless the gateway's policy expects that. A request with items is never counted
+// locally, because that would skip their limits.
+func (q *inquiry) nodesCannotCount(reason client.Reason, err error) bool {
+	if !q.caller.Anonymous || len(q.limits.Items) > 0 || err == nil && reason != client.KeyUnknown && reason != client.LookupPending {
+		return false
+	}
+	if err != nil && !isInvalidRequest(err) {
+		return false
+	}
+	if expected := err == nil && q.in.rules.Policy.RequireKnownKeys(); !expected {
+		q.in.warnOfLocalCount(q.caller.TierName, reason, err)
+	}
+	return true
+}
+
+func isInvalidRequest(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	return ok && e.Code == contract.InvalidRequest
+}
+
+// warnOfLocalCount logs that the nodes have refused to count an address in tier.
+func (in *request) warnOfLocalCount(tier string, reason client.Reason, err error) {
+	if in.gateway.warnedAddress.Due(time.Now(), time.Minute) {
+		in.gateway.log.Warn("the nodes' policy does not allow counting by IP address, so this gateway is counting addresses locally: "+
+			"give the gateway and the nodes the same policy file, and include the tier named in anonymous.tier",
+			"tier", tier, "request_id", in.id, "reason", reason.String(), "error", in.errorText(err))
+	}
+}

@@ -1,0 +1,163 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/overten/sluice/client/admit/grpcreply"
+	"github.com/overten/sluice/gateway/internal/upstream"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// receive changes the upstream's response before it is sent to the client: it removes headers that only the gateway may set,
+// makes redirects to the upstream's own address relative, and replaces errors that are not in the contract's form. After an
+// error from receive the proxy calls fail. It wraps res.Body, so that reading it to its end settles the lease; not for 101,
+// which lifts the ceiling. It fails if the body of an error cannot be read, or a gRPC call gets an HTTP error.
+func (f *forwarding) receive(res *http.Response) error {
+	f.upstreamStatus = res.StatusCode
+	if f.out.conn.upload != nil {
+		f.out.conn.upload.declined = res.Close
+	}
+	f.in.gateway.metrics.Answered(time.Since(f.begun))
+	removeOwnHeaders(res.Header)
+	f.progress()
+	f.bill.readCost(res.Header, f.match.rule.CostHeader)
+	f.hideAccount(res.Header)
+	ownLocation(res.Header, f.in.gateway.upstream)
+	f.filterTrailer(res.Trailer)
+	f.noteGRPCStatus(res.Header)
+	// A lease that only charge needs is settled at once, so that a stream or WebSocket doesn't keep a
+	// reservation open. The status of a gRPC call may come only in its trailer.
+	if f.bill.ticket.IsOnlyForCharge() && f.in.grpc == grpcreply.None && f.match.inspector == nil {
+		f.settle()
+	}
+	if res.StatusCode == http.StatusSwitchingProtocols {
+		f.out.ceiling.lift() // an upgraded connection may last any time
+		f.out.status = res.StatusCode
+		return nil
+	}
+	if f.in.grpc != grpcreply.None {
+		if err := f.receiveGRPC(res); err != nil {
+			return err
+		}
+	} else if res.StatusCode >= 400 {
+		if err := f.checkError(res); err != nil {
+			return err
+		}
+	}
+	if f.match.inspector != nil && res.StatusCode < 300 {
+		f.match.inspector.watch(res, f.bill.ticket)
+	}
+	f.out.status = res.StatusCode
+	res.Body = &download{ReadCloser: res.Body, call: f, response: res}
+	return nil
+}
+
+// filterTrailer takes the cost out of the upstream's trailer, and removes what is not for the client.
+func (f *forwarding) filterTrailer(trailer http.Header) {
+	f.bill.readCost(trailer, f.match.rule.CostHeader)
+	f.noteGRPCStatus(trailer)
+	removeOwnHeaders(trailer)
+	f.hideAccount(trailer)
+	removeConnectionHeaders(trailer, f.connection)
+}
+
+func (f *forwarding) hideAccount(h http.Header) { f.in.rules.hideAccount(h, f.match.rule.API) }
+
+// noteGRPCStatus must be called with the header and the trailer of the upstream's response.
+func (f *forwarding) noteGRPCStatus(h http.Header) {
+	f.grpcFailed = f.grpcFailed || f.in.grpc != grpcreply.None && grpcreply.IsFailure(h)
+}
+
+// fail answers a request for which the upstream gave no usable response. err is the proxy's error. The answer names the cause:
+// the sync ceiling, an upload that is too large or broken, or else upstream_error. If the client has gone or the gateway cuts
+// requests off, fail panics with http.ErrAbortHandler instead. No response may have begun.
+func (f *forwarding) fail(err error) {
+	cause := context.Cause(f.ctx)
+	switch notGRPC, _ := errors.AsType[*httpError](err); {
+	case errors.Is(cause, errCeiling):
+		f.in.warn("the upstream did not respond within sync_ceiling", f.ceilingError())
+		f.out.rejectWith(contract.SyncTimeoutUpgradeAsync)
+	case errors.Is(cause, errUploadTooLarge):
+		f.out.rejectWith(contract.PayloadTooLarge)
+	case cause != nil: // the client has gone, or the gateway is shutting down
+		abort()
+	case notGRPC != nil:
+		f.refuseHTTPError(notGRPC)
+	case f.in.grpcDeadlinePassed():
+		f.out.rejectWith(contract.SyncTimeoutUpgradeAsync)
+	case f.match.inspector != nil && f.match.inspector.evicted():
+		f.out.rejectWith(contract.ServiceUnavailable)
+	case f.uploadBroke.Load():
+		f.out.reject(rejection{Error: *uploadRefusal(err)})
+	case errors.As(err, new(*upstream.ProxyError)):
+		f.in.warn("upstream_proxy failed", err)
+		f.out.rejectWith(contract.UpstreamError)
+	default:
+		f.in.warn("upstream failed", upstream.Explain(err))
+		f.out.rejectWith(contract.UpstreamError)
+	}
+}
+
+// ceilingError says which limit the response exceeded.
+func (f *forwarding) ceilingError() error {
+	return fmt.Errorf("the response took longer than sync_ceiling, which is %v", limiter.FormatPeriod(f.in.rules.SyncCeiling))
+}
+
+// A download is the body of the upstream's response, as it is copied to the client. When it has been read to its end,
+// it settles the run's lease before the last bytes are sent. So a client that starts its next run after the response
+// finds the slot free.
+//
+// It also lifts the ceiling then. The ceiling sets a read deadline, at which net/http would close a connection that
+// may bring another request.
+type download struct {
+	io.ReadCloser
+	call     *forwarding
+	response *http.Response
+}
+
+// Read returns more of the response's body. Before it returns io.EOF it filters the trailer, lifts the ceiling and settles the
+// lease, which may wait for the limiter. If the upstream breaks off, Read logs the error and sets brokeOff.
+func (d *download) Read(b []byte) (int, error) {
+	f := d.call
+	n, err := d.ReadCloser.Read(b)
+	if err != nil && err != io.EOF && f.endGRPCStream(d.response, err) {
+		err = io.EOF
+	}
+	switch {
+	case err == nil:
+		f.progress()
+	case err == io.EOF:
+		f.filterTrailer(d.response.Trailer)
+		f.out.ceiling.lift()
+		f.settle()
+		if !f.endless {
+			f.out.ceiling.boundLastBytes(time.Now())
+		}
+	case context.Cause(f.ctx) == nil:
+		f.brokeOff = true
+		f.in.warn("the upstream's response ended unexpectedly", err)
+	case errors.Is(context.Cause(f.ctx), errCeiling):
+		f.in.warn("the upstream exceeded sync_ceiling in the middle of its response", f.ceilingError())
+	}
+	return n, err
+}
+
+// progress must be called whenever more of the upstream's response has come. On a route with API it
+// restarts the ceiling, so that a response may take any time as long as it isn't silent.
+//
+// It settles the lease as soon as an inspector knows the final usage, because clients may not wait for
+// the end of the body. That may wait for the limiter. With a CostHeader, a trailer may still follow.
+func (f *forwarding) progress() {
+	if f.match.api != nil {
+		f.out.ceiling.restart(f.in.rules.SyncCeiling)
+	}
+	if f.match.inspector != nil && f.bill.ticket.Lease() != nil && f.match.rule.CostHeader == "" && f.match.inspector.complete() {
+		f.settle()
+	}
+}

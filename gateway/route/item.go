@@ -1,0 +1,92 @@
+package route
+
+import (
+	"crypto/sha256"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/overten/sluice/internal/web/httptext"
+	"github.com/overten/sluice/limiter/keyname"
+)
+
+// An Owner is whom the parts customer and key stand for.
+type Owner struct {
+	Organization string            // "": the key has none
+	KeyHash      [sha256.Size]byte // of the API key
+	// Address is the key of the client's address. If it is set, it stands in for the API key.
+	Address string
+}
+
+// ItemKey returns the key under which the nodes count an item of this limit. values has one value for
+// each of a.By: the address's key, the route's pattern, or what the request has in that place.
+func (a *Also) ItemKey(owner *Owner, values []string) string {
+	key := keyname.NewItem(a.Tier)
+	for i, part := range a.By {
+		switch value := values[i]; {
+		case part.Kind == ByKey:
+			key = owner.addKey(key)
+		case part.Kind == ByAddress:
+			key = key.Address(value)
+		case part.Kind == ByRoute:
+			key = key.Route(value)
+		case part.Kind != ByCustomer && value != "":
+			key = key.Value(value)
+		// A missing value stands for the customer. With one count for all who leave the value out, one
+		// customer could block the others.
+		case owner.Organization != "":
+			key = key.Organization(owner.Organization)
+		default:
+			key = owner.addKey(key)
+		}
+	}
+	return key.Key()
+}
+
+func (o *Owner) addKey(key keyname.Item) keyname.Item {
+	if o.Address != "" {
+		return key.Address(o.Address)
+	}
+	return key.APIKey(o.KeyHash)
+}
+
+// valueIn returns the value of a header, a query parameter or a path variable, or "" if there is none. It
+// returns false if upstreams could differ over the value.
+func (part Part) valueIn(req *http.Request) (value string, ok bool) {
+	var values []string
+	switch {
+	case part.Kind == ByPath:
+		values = []string{part.Variable.In(req.URL.EscapedPath())}
+	case part.Kind == ByQuery:
+		for raw := range httptext.QueryValues(req.URL.RawQuery, part.Name) {
+			decoded, err := url.QueryUnescape(raw)
+			if err != nil {
+				return "", false
+			}
+			values = append(values, decoded)
+		}
+	case strings.EqualFold(part.Name, "Host"): // net/http keeps it apart from the other headers
+		values = []string{strings.ToLower(req.Host)}
+	default:
+		values = slices.Collect(httptext.HeaderValues(req.Header, part.Name))
+	}
+	for i, v := range values {
+		if v = strings.TrimSpace(v); part.Normalize {
+			v = normalized(v)
+		}
+		if i > 0 && v != value {
+			return "", false
+		}
+		value = v
+	}
+	return value, true
+}
+
+// normalized returns value in lowercase, or without its leading zeros if it is a whole number.
+func normalized(value string) string {
+	if value == "" || strings.Trim(value, "0123456789") != "" {
+		return strings.ToLower(value)
+	}
+	return strings.TrimLeft(value[:len(value)-1], "0") + value[len(value)-1:]
+}

@@ -1,0 +1,179 @@
+package route
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A Limit is one count that a request must fit.
+type Limit struct {
+	Key      string // under which the nodes count it
+	TierName string // to send to the nodes
+	// Tier is nil if the gateway's policy doesn't have it.
+	Tier *limiter.Tier
+	// Organization is set if the key has only the limits of this organization.
+	Organization string
+}
+
+// A Price is what a request takes from each of its limits.
+type Price struct {
+	Cost      uint32 // units of the tier's own windows
+	Meters    map[string]uint32
+	Run       bool // it holds a slot while it is served
+	Estimated bool // Cost is only reserved, and the upstream reports the real cost
+}
+
+// Price returns the price of a request on a route that is counted. hasTokens says that the request
+// reserves tokens too. A request that takes from no meter costs at least one unit, or nothing would limit it.
+func (r *Rule) Price(hasTokens bool) Price {
+	price := Price{Cost: max(r.Cost, 1), Meters: r.Meters, Run: r.Run, Estimated: r.CostHeader != ""}
+	if r.MetersOnly && (len(r.Meters) > 0 || hasTokens) {
+		price.Cost = 0
+	}
+	return price
+}
+
+// Limits are all limits that a request must fit, and what it takes from them.
+type Limits struct {
+	Price
+	Own    Limit
+	Shared Limit // of the organization; zero unless the key has two counts
+	// Items has a visitor's address, and then the counts of the route's also.
+	Items []Limit
+}
+
+// OneUnit returns the limits of a request that takes one unit from the caller and its organization.
+func OneUnit(c *Caller) Limits {
+	return Limits{Price: Price{Cost: 1}, Own: c.Own(), Shared: c.Shared}
+}
+
+// Settings are the parts of the gateway's configuration that limits depend on.
+type Settings struct {
+	Policy         *policy.Policy
+	AddressTier    *limiter.Tier // of requests without a key
+	TrustedProxies []netip.Prefix
+	LimitingOff    bool
+}
+
+// AddressBlocked is the error for a request with a key whose address is suspended or revoked.
+var AddressBlocked = &contract.Error{Code: contract.Forbidden, Message: "Requests from this IP address are blocked."}
+
+// Limits returns the limits of the caller's request on this route, or an error for the client. A
+// request that isn't counted has no items, but its address may still be blocked.
+func (r *Rule) Limits(req *http.Request, c *Caller, s Settings) (Limits, *contract.Error) {
+	limits := Limits{Price: r.Price(false), Own: c.Own(), Shared: c.Shared}
+	if len(r.Also) == 0 && !c.Visitor {
+		return limits, nil
+	}
+	var e *contract.Error
+	limits.Items, e = r.items(req, c, s)
+	return limits, e
+}
+
+func (r *Rule) items(req *http.Request, c *Caller, s Settings) (items []Limit, _ *contract.Error) {
+	entries := r.alsoFor(c, s.AddressTier, make([]*Also, 0, MaxAlso))
+	reader := itemReader{request: req, policy: s.Policy}
+	if c.Visitor || slices.ContainsFunc(entries, (*Also).ReadsAddress) {
+		reader.address = AddressKey(req, s.TrustedProxies)
+		reader.listed = AddressEntry(s.Policy, reader.address)
+	}
+	if reader.listed.Known && reader.listed.Status != policy.Active {
+		return nil, AddressBlocked
+	}
+	if r.Unlimited || s.LimitingOff {
+		return nil, nil
+	}
+	if c.Visitor {
+		items = append(items, limitOf(reader.address, cmp.Or(reader.listed.Tier, s.AddressTier)))
+	}
+	reader.owner = ownerOf(c, reader.address)
+	for _, a := range entries {
+		item, e := reader.item(a)
+		if e != nil {
+			return nil, e
+		}
+		if item.Key != c.Key && !slices.Contains(items, item) { // a request without a key counts for its address anyway
+			items = append(items, item)
+		}
+	}
+	return items, nil
+}
+
+// alsoFor appends the entries of r.Also that apply to the caller.
+func (r *Rule) alsoFor(c *Caller, addressTier *limiter.Tier, entries []*Also) []*Also {
+	for i := range r.Also {
+		a := &r.Also[i]
+		if a.AppliesTo(c.Tier) || a.AppliesTo(c.Shared.Tier) || c.Visitor && a.AppliesTo(addressTier) {
+			entries = append(entries, a)
+		}
+	}
+	return entries
+}
+
+func limitOf(key string, tier *limiter.Tier) Limit {
+	return Limit{Key: key, TierName: tier.Name(), Tier: tier}
+}
+
+// ownerOf returns the caller as the owner of items. A visitor could make up a new key for each request,
+// so its address stands in for its key.
+func ownerOf(c *Caller, address string) Owner {
+	owner := Owner{Organization: c.Organization.Name}
+	switch {
+	case c.Anonymous:
+		owner.Address = c.Key
+	case c.Visitor:
+		owner.Address = address
+	default:
+		owner.KeyHash = sha256.Sum256([]byte(c.Own().Key))
+	}
+	return owner
+}
+
+// An itemReader reads the parts of a request that make up the keys of its items.
+type itemReader struct {
+	request *http.Request
+	policy  *policy.Policy
+	owner   Owner
+
+	// These are zero unless an item needs them.
+	address string            // the key of the client's address
+	listed  policy.Resolution // the policy's entry for it
+}
+
+// item returns the count that a has for the request.
+func (r *itemReader) item(a *Also) (Limit, *contract.Error) {
+	if l := &r.listed; l.Known && a.YieldsTo(l.Tier.Name(), l.OwnLimits()) {
+		return limitOf(r.address, l.Tier), nil
+	}
+	values := make([]string, 0, MaxParts)
+	for _, part := range a.By {
+		value, ok := r.value(a, part)
+		if !ok {
+			return Limit{}, &contract.Error{Code: contract.InvalidRequest, Message: fmt.Sprintf(
+				"The request has different or malformed values for %s. Please send exactly one.", part.Name)}
+		}
+		values = append(values, value)
+	}
+	tier, _ := r.policy.Tier(a.Tier) // the configuration is valid
+	return limitOf(a.ItemKey(&r.owner, values), tier), nil
+}
+
+func (r *itemReader) value(a *Also, part Part) (value string, ok bool) {
+	switch part.Kind {
+	case ByCustomer, ByKey:
+		return "", true
+	case ByAddress:
+		return r.address, true
+	case ByRoute:
+		return a.Pattern, true
+	}
+	return part.valueIn(r.request)
+}

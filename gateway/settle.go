@@ -1,0 +1,122 @@
+package gateway
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/limiter"
+)
+
+// A bill has the slots and reservations that a request holds, until it is settled.
+type bill struct {
+	in         *request
+	ticket     *admit.Ticket // of a run or reservation; nil once it is settled
+	precaution bool          // the request has a lease only because the upstream fails
+	settled    bool
+	receipt    receipt
+}
+
+// A receipt is what the nodes have counted for a request. It is kept only for the access log.
+type receipt struct {
+	admitted    time.Time
+	charges     []admit.Charge // of the key, its organization and the items; nil: nothing was counted
+	unconfirmed bool           // the nodes may count something else
+}
+
+// A delivery says what has become of a request so far, which decides what it costs.
+type delivery struct {
+	reached        bool // the upstream may have seen the request; known only with a ticket or an inspector
+	upstreamStatus int  // 0 unless the upstream has responded
+	grpcFailed     bool // the upstream has sent a gRPC status other than OK
+	timedOut       bool // the sync ceiling was reached
+	clientLeft     bool // or the gateway has cut the connection off
+	status         int  // of the response to the client; 0: there is none yet
+	writtenStatus  int  // that has been sent
+}
+
+// open takes the results of admit.Admit.
+func (b *bill) open(v *admit.Verdict, ticket *admit.Ticket) {
+	b.ticket = ticket
+	if b.in.gateway.accessLog != nil {
+		b.receipt = receipt{admitted: time.Now(), charges: v.Charges(ticket)}
+	}
+}
+
+// upstreamsLease returns the ID of the lease that the upstream may renew and release, or "".
+func (b *bill) upstreamsLease() string {
+	if b.precaution || b.ticket.IsOnlyForCharge() {
+		return ""
+	}
+	return b.ticket.Lease().ID()
+}
+
+// readCost removes the header name from h, the upstream's header or trailer, and notes its last value
+// as the request's real cost. It warns of a value that is no whole number from 0 to limiter.MaxCost.
+func (b *bill) readCost(h http.Header, name string) {
+	key := http.CanonicalHeaderKey(name)
+	values := h[key]
+	delete(h, key)
+	if len(values) == 0 { // also of a trailer that is announced and has not come yet
+		return
+	}
+	value := strings.TrimSpace(values[len(values)-1])
+	units, err := strconv.ParseUint(value, 10, 32)
+	if err != nil || units > uint64(limiter.MaxCost) {
+		b.in.gateway.warn("the upstream reported a cost that is not a whole number from 0 to 1000000000, so the reserved cost stays counted",
+			"request_id", b.in.id, "header", name, "value", b.in.redact(value[:min(len(value), 40)]))
+		return
+	}
+	b.ticket.SetCost(uint32(units))
+}
+
+// settle settles what the request has used, and gives up its leases. Call it once, when the cost
+// and the status are known. It may wait for the nodes.
+func (b *bill) settle(m *match, d delivery) {
+	b.settled = true
+	if m.inspector != nil {
+		m.inspector.count(b.ticket, d)
+	}
+	ticket := b.ticket
+	if ticket.Lease() == nil {
+		return
+	}
+	b.ticket = nil
+	if status, ok := b.statusForCharge(d); ok {
+		ticket.Judge(status)
+	}
+	if !d.reached {
+		ticket.Cancel()
+		if m.rejection != nil {
+			ticket.SetCost(1) // like any request that the gateway rejects
+		}
+	}
+	status := d.writtenStatus
+	if b.precaution {
+		status = http.StatusOK // after a 202 the lease would stay for a worker
+	}
+	message, err := ticket.Settle(status)
+	if err != nil {
+		b.in.warn(message, err)
+	}
+	if r := &b.receipt; r.charges != nil && !ticket.Amend(r.charges, d.writtenStatus, err) {
+		r.unconfirmed = true
+	}
+}
+
+// statusForCharge returns the status by which the setting charge judges the request. That is the
+// upstream's own, even if the gateway has replaced it. It returns false if the request is paid for anyway.
+func (b *bill) statusForCharge(d delivery) (int, bool) {
+	switch {
+	case b.in.rules.Charge == nil:
+		return 0, false
+	case b.in.grpcDeadlinePassed(), d.upstreamStatus == 0 && d.clientLeft:
+		return 0, false // the client has chosen not to wait, and pays for the work that it has started
+	case d.grpcFailed:
+		return http.StatusInternalServerError, true
+	}
+	return cmp.Or(d.upstreamStatus, d.status), true
+}
