@@ -1,8 +1,10 @@
 package gateway_test
 
 import (
+	"io/fs"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -46,6 +48,30 @@ func TestPlainRequestMeetsNoTokenAccounting(t *testing.T) {
 		}
 		if word := accounting.Find(code); word != nil {
 			t.Errorf("%s mentions %q: put that code behind an interface of extension.go", file[1], word)
+		}
+	}
+}
+
+// A type with more methods has several jobs. Give the new one a type of its own.
+func TestNoTypeHasMoreThan30Methods(t *testing.T) {
+	receiver := regexp.MustCompile(`(?m)^func \((?:\w+ )?\*?(\w+)`)
+	methods := map[string]int{}
+	err := filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		code, err := os.ReadFile(path)
+		for _, m := range receiver.FindAllSubmatch(code, -1) {
+			methods[filepath.Join(filepath.Dir(path), string(m[1]))]++
+		}
+		return err
+	})
+	if err != nil || methods["Gateway"] == 0 {
+		t.Fatalf("found %v, %v", methods, err)
+	}
+	for name, count := range methods {
+		if count > 30 {
+			t.Errorf("%s has %d methods", name, count)
 		}
 	}
 }
