@@ -20,29 +20,29 @@ func Wait(d time.Duration) string {
 	return limiter.FormatPeriod(d)
 }
 
-// Brief is [Wait] in at most two units, rounded down: 3d4h or 5m6s. Below 10 seconds it shows tenths.
+// Brief returns an age in two units, rounded down: 3d4h, 4h0m or 5m6s. Below 10 seconds it shows tenths.
 func Brief(d time.Duration) string {
-	if d < 10*time.Second {
-		return Wait(d.Truncate(100 * time.Millisecond))
+	switch {
+	case d >= day:
+		return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
+	case d >= time.Hour:
+		return fmt.Sprintf("%dh%dm", d/time.Hour, d%time.Hour/time.Minute)
+	case d >= 10*time.Second:
+		return d.Truncate(time.Second).String()
 	}
-	return Wait(d.Truncate(briefUnit(d)))
+	return d.Truncate(100 * time.Millisecond).String()
 }
 
 // BriefAtLeast is [Wait] in at most two units, rounded up, for a time that someone has to wait.
 func BriefAtLeast(d time.Duration) string {
-	unit := briefUnit(d)
-	return Wait((d + unit - 1).Truncate(unit))
-}
-
-// briefUnit returns the second largest unit of d, but at least a second.
-func briefUnit(d time.Duration) time.Duration {
+	unit := time.Second
 	switch {
 	case d > day:
-		return time.Hour
+		unit = time.Hour
 	case d > time.Hour:
-		return time.Minute
+		unit = time.Minute
 	}
-	return time.Second
+	return Wait((d + unit - 1).Truncate(unit))
 }
 
 // Ago formats a duration in milliseconds for people, rounded down to whole seconds, minutes or hours.

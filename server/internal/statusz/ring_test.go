@@ -56,7 +56,7 @@ func TestChart(t *testing.T) {
 	i := interval{from: Span, to: Span / 2}
 	i.rate[1], i.rate[2] = 3, 1
 	c = drawChart([]interval{i}, 1, 7)
-	if len(c.Areas) != 2 || c.Lines[2].Label != "4" || c.Marks[0].Title != "10m to 5m ago\nrate limited 3/s\ntoo many runs 1/s" {
+	if len(c.Areas) != 2 || c.Lines[2].Label != "4" || c.Marks[0].Title != "10m0s to 5m0s ago\nrate limited 3/s\ntoo many runs 1/s" {
 		t.Errorf("%+v", c)
 	}
 	for n, want := range []string{"M44.0 45.0H260.0L260.0 150.0H44.0Z", "M44.0 10.0H260.0L260.0 45.0H44.0Z"} { // one upon the other
