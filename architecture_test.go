@@ -102,7 +102,8 @@ func TestArchitecture(t *testing.T) {
 
 // A rule for a folder that has moved would never fail.
 func TestRulesNameFoldersThatExist(t *testing.T) {
-	lists := slices.Concat(slices.Concat(layers...), outside, slices.Collect(maps.Values(libraries)), slices.Collect(maps.Keys(pure)))
+	lists := slices.Concat(slices.Concat(layers...), outside, []string{routePackage},
+		slices.Collect(maps.Values(libraries)), slices.Collect(maps.Keys(pure)))
 	imports := slices.Collect(maps.Values(pure))
 	for _, ban := range bans {
 		lists, imports = append(lists, ban.from, ban.except), append(imports, ban.imports)
