@@ -2,7 +2,7 @@ package limiter
 
 import (
 	"fmt"
-	"math/big"
+	"math"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -12,7 +12,7 @@ import (
 // request while one may be corrected, so a refund is as if the request had always had its real cost.
 type textbookBucket struct {
 	rig      *kindRig
-	tokens   *big.Rat // before the requests
+	tokens   fraction // before the requests
 	at       int64
 	requests []*bucketRequest
 	open     int
@@ -29,28 +29,46 @@ type bucketRequest struct {
 
 func (o *textbookBucket) now() int64 { return o.rig.wall.Add(time.Millisecond - 1).UnixMilli() }
 
-func (o *textbookBucket) burst() *big.Rat { return big.NewRat(int64(o.rig.tier.Limit()), 1) }
+// A fraction is an exact number of tokens. It is the numerator, and the denominator is the tier's refill
+// period in milliseconds.
+type fraction int64
+
+// whole returns n tokens as a fraction.
+func (o *textbookBucket) whole(n int64) fraction {
+	one := o.rig.tier.Kind().Refill.Per.Milliseconds()
+	if n > math.MaxInt64/4/one {
+		panic("too many tokens for the oracle")
+	}
+	return fraction(n * one)
+}
+
+// floor returns the whole tokens in f, rounded toward minus infinity.
+func (o *textbookBucket) floor(f fraction) int64 {
+	one := o.whole(1)
+	if f < 0 {
+		f -= one - 1
+	}
+	return int64(f / one)
+}
+
+func (o *textbookBucket) burst() fraction { return o.whole(int64(o.rig.tier.Limit())) }
 
 // perMilli returns how many tokens a millisecond refills.
-func (o *textbookBucket) perMilli() *big.Rat {
-	refill := o.rig.tier.Kind().Refill
-	return big.NewRat(int64(refill.Units), refill.Per.Milliseconds())
-}
+func (o *textbookBucket) perMilli() fraction { return fraction(o.rig.tier.Kind().Refill.Units) }
 
 func (o *textbookBucket) typicalGap() time.Duration {
 	refill := o.rig.tier.Kind().Refill
 	return refill.Per / time.Duration(refill.Units)
 }
 
-func (o *textbookBucket) refilled(tokens *big.Rat, ms int64) *big.Rat {
-	more := new(big.Rat).Mul(o.perMilli(), big.NewRat(ms, 1))
-	if more.Add(more, tokens); more.Cmp(o.burst()) > 0 {
+func (o *textbookBucket) refilled(tokens fraction, ms int64) fraction {
+	if fraction(ms) > (o.burst()-tokens)/o.perMilli() { // a division, because the product could overflow
 		return o.burst()
 	}
-	return more
+	return tokens + fraction(ms)*o.perMilli()
 }
 
-func (o *textbookBucket) level() *big.Rat {
+func (o *textbookBucket) level() fraction {
 	if len(o.inherited) > 0 && !o.hasOverdraft() {
 		for _, r := range o.inherited {
 			r.mayOverdraw = false
@@ -60,14 +78,11 @@ func (o *textbookBucket) level() *big.Rat {
 	tokens, at := o.tokens, o.at
 	for _, r := range o.requests {
 		tokens, at = o.refilled(tokens, r.at-at), r.at
-		tokens.Sub(tokens, big.NewRat(int64(r.cost), 1))
-		least := new(big.Rat)
+		var least fraction
 		if r.mayOverdraw {
-			least.Neg(o.burst())
+			least = -o.burst()
 		}
-		if tokens.Cmp(least) < 0 {
-			tokens = least
-		}
+		tokens = max(tokens-o.whole(int64(r.cost)), least)
 	}
 	if o.open == 0 && len(o.inherited) == 0 {
 		o.tokens, o.at, o.requests = tokens, at, nil
@@ -75,20 +90,14 @@ func (o *textbookBucket) level() *big.Rat {
 	return o.refilled(tokens, o.now()-at)
 }
 
-func (o *textbookBucket) wait(tokens *big.Rat, cost Cost) time.Duration {
-	missing := new(big.Rat).Sub(big.NewRat(int64(cost), 1), tokens)
-	if missing.Sign() <= 0 {
-		return 0
-	}
-	ms := missing.Quo(missing, o.perMilli())
-	return time.Duration(-floorOf(ms.Neg(ms))) * time.Millisecond
+func (o *textbookBucket) wait(tokens fraction, cost Cost) time.Duration {
+	missing := max(o.whole(int64(cost))-tokens, 0)
+	return time.Duration((missing+o.perMilli()-1)/o.perMilli()) * time.Millisecond
 }
-
-func floorOf(r *big.Rat) int64 { return new(big.Int).Div(r.Num(), r.Denom()).Int64() }
 
 func (o *textbookBucket) decide(cost Cost) Decision {
 	tokens := o.level()
-	d := Decision{Limit: o.rig.tier.Limit(), Remaining: uint32(max(floorOf(tokens), 0))}
+	d := Decision{Limit: o.rig.tier.Limit(), Remaining: uint32(max(o.floor(tokens), 0))}
 	if d.Remaining < d.Limit {
 		d.Reset = o.wait(tokens, Cost(d.Remaining+1))
 	}
@@ -112,7 +121,7 @@ func (o *textbookBucket) count(cost Cost) func(Cost) {
 	}
 	return func(real Cost) {
 		if r.cost = min(cost, real); real > cost {
-			room := Cost(floorOf(new(big.Rat).Add(o.level(), o.burst())))
+			room := Cost(o.floor(o.level() + o.burst()))
 			o.requests = append(o.requests, &bucketRequest{o.now(), min(real-cost, room), true})
 		}
 	}
