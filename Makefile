@@ -14,7 +14,7 @@ export RAPID_SEED ?= $(TEST_SEED)
 # compiled. Without debug information, and with fewer garbage collections, the compiler takes a third less time. -toolexec keeps
 # GOGC away from the tests. Releases and benchmarks must not get these flags, because they need the compiler's profile.
 QUICK_TARGETS := run demo compile test lint race race-real race-virtual fuzz sim sim-versions chaos rehearse proto reference manifests stale \
-	compatible compatible-list platforms breaking vuln alerts-healthy bin/clients/sluice
+	compatible compatible-list save-data platforms breaking vuln alerts-healthy bin/clients/sluice
 # Helm and buf have twice as much source as the product with its libraries, and run for seconds, so they aren't optimized.
 UNOPTIMIZED := k8s.io sigs.k8s.io helm.sh buf.build cel.dev/cel-go $(addprefix github.com/,bufbuild tetratelabs quic-go google/gnostic-models)
 QUICK_FLAGS := -pgo=off -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400' \
@@ -25,8 +25,6 @@ bin/tools/%: export GOFLAGS := $(QUICK_FLAGS)
 
 # BASE is the latest release, 0.6.0. A program that follows its manual must keep working.
 BASE ?= 5c8858a6
-# EARLIER has the releases before BASE: 0.1.0 to 0.5.0. Their nodes can't join a cluster, but their data directories must open.
-EARLIER ?= 00633dd a6f9c3d4 df4ad5c7 02dab17f fe7ecd10
 
 .DEFAULT_GOAL := help
 

@@ -24,3 +24,5 @@ breaking:
     FIELD_SAME_TYPE: [proto/sluice/peer]
     MESSAGE_NO_DELETE: [proto/sluice/peer]
     FIELD_WIRE_COMPATIBLE_TYPE: [proto/sluice/peer]
+    # Only Sluice itself imports the Go code of these protos, so it may move.
+    FILE_SAME_GO_PACKAGE: [proto/sluice/envoy, proto/sluice/gateway, proto/sluice/peer]

@@ -27,6 +27,13 @@ test-all-hosts: ## Run the clients in every host, including job queues and Next.
 	command -v redis-server >/dev/null || $(call install,redis-server)
 	$(MAKE) test-hosts ARGS='--all $(ARGS)'
 
+# The clients are installed as for test-flood.
+.PHONY: compatible-clients
+compatible-clients: bin/clients/sluice ## Run the Python and Node.js examples of the release BASE with today's clients
+	set -e; if [ -z "$$TEST_DIR" ]; then TEST_DIR=$$(mktemp -d); export TEST_DIR; trap 'rm -rf "$$TEST_DIR"' EXIT; fi; \
+		$(MAKE) --assume-old=bin/clients/sluice test-client-python test-client-typescript ARGS=--prepare; \
+		SLUICE_BINARY=$(CURDIR)/$< deploy/check/compatible/clients $(BASE)
+
 # Call sluice gateway with OpenAI's and Anthropic's clients, which it installs, before a fake model server.
 .PHONY: test-ai
 test-ai: bin/ai bin/clients/sluice ## Call sluice gateway with OpenAI's and Anthropic's clients

@@ -27,14 +27,18 @@ rehearse: bin/clients/sluice bin/tools/sluice-base ## Upgrade, scale and evict r
 	cd bench && $(GO) run ./cmd/siege rehearse -binary $(CURDIR)/$< -previous $(CURDIR)/bin/tools/sluice-base $(ARGS)
 
 .PHONY: compatible
-compatible: ## Check backward compatibility with all releases
-	cd deploy/check && $(GO) run ./compatible $(BASE) $(EARLIER)
+compatible: ## Check backward compatibility with the latest release
+	cd deploy/check && $(GO) run ./compatible $(BASE)
 	$(MAKE) sim-versions SEEDS=200
 
 # List what the binary of BASE has, for make compatible. Run it, and commit the list, when BASE changes.
 .PHONY: compatible-list
 compatible-list: ## Record what the release BASE offers, for make compatible
 	cd deploy/check && $(GO) run ./compatible -record $(BASE)
+
+.PHONY: save-data
+save-data: ## Add a data directory that the release BINARY writes to server/testdata/releases
+	$(GO) test -count 1 -run '^TestDataDirectoriesOfReleasesOpen$$' ./server -save-release $(abspath $(or $(BINARY),$(error BINARY is not set)))
 
 .PHONY: breaking
 breaking: bin/tools/buf ## Check that the protos are compatible with those of BASE

@@ -10,6 +10,20 @@ import (
 	"strings"
 )
 
+// listBreaks returns a comparison that reports the lines of the release's list that today's list lacks.
+func listBreaks(recorded []string) comparison {
+	return func(ctx context.Context, released, today *tree) (breaks []string, err error) {
+		lines, err := list(ctx, released.dir, today)
+		if err != nil {
+			return nil, err
+		}
+		for _, line := range without(recorded, lines) {
+			breaks = append(breaks, "gone or changed: "+line)
+		}
+		return breaks, nil
+	}
+}
+
 // list returns a line for each thing that the binary of t offers, sorted. The folder released has
 // the released sources, which supply the configuration files and the routes to try.
 func list(ctx context.Context, released string, t *tree) ([]string, error) {
@@ -22,7 +36,7 @@ func list(ctx context.Context, released string, t *tree) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	options, err := t.options()
+	options, err := listOptions(ctx, binary, scratch)
 	if err != nil {
 		return nil, err
 	}
@@ -35,12 +49,8 @@ func list(ctx context.Context, released string, t *tree) ([]string, error) {
 	return slices.Compact(lines), ctx.Err()
 }
 
-// listOptions returns a line for each command, flag and configuration field of the binary of t.
-func listOptions(ctx context.Context, t *tree, scratch string) ([]string, error) {
-	binary, err := t.binary()
-	if err != nil {
-		return nil, err
-	}
+// listOptions returns a line for each command, flag and configuration field of a binary.
+func listOptions(ctx context.Context, binary, scratch string) ([]string, error) {
 	commands, err := output(ctx, scratch, binary, "print-commands")
 	if err != nil {
 		return nil, err

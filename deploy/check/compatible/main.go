@@ -1,21 +1,23 @@
-// Command compatible fails for each thing that users of a released commit rely on and that this checkout has removed or
-// changed. Additions pass, and the exported Go names that are new since the latest release are printed.
-// Breaks that are listed in accepted.txt pass too. CONTRIBUTING.md says which are acceptable.
-// Run it in deploy/check:
+// Command compatible fails for each thing that users of the latest release rely on, and that this
+// checkout has removed or changed. Run it in deploy/check:
 //
-//	go run ./compatible COMMIT [EARLIER...]
+//	go run ./compatible COMMIT
 //	go run ./compatible -record COMMIT
 //
-// COMMIT is the latest release, and EARLIER are the releases before it. Each is compared with this checkout.
+// COMMIT is the release. The checks are:
 //
-// apidiff compares the Go API of every importable package, and buf the protos. The file COMMIT.txt lists what the released binary
-// has: commands, flags, configuration files, routes, gRPC services and metrics. Today's binary must have every line of it.
-// -record writes that file. Finally, today's node must work with the release's data directory and command line.
+//   - examples.go: The Go examples of the release's user docs compile and run with today's packages.
+//   - names.go: The Go names that those docs mention still exist.
+//   - protos.go: buf finds no breaking change.
+//   - list.go: Today's binary has every command, flag, configuration field, route, gRPC service and
+//     metric in the file COMMIT.txt. -record writes that file.
+//   - upgrade.go: Today's node works with the release's data directory and command line.
+//
+// Breaks that are listed in accepted.txt pass. CONTRIBUTING.md says which are acceptable.
 package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -27,6 +29,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 )
 
@@ -34,11 +37,11 @@ func main() {
 	log.SetFlags(0)
 	record := flag.Bool("record", false, "write the list of what the binary of COMMIT has")
 	flag.Parse()
-	if flag.NArg() == 0 || *record && flag.NArg() > 1 {
-		log.Fatal("usage: compatible COMMIT [EARLIER...] | compatible -record COMMIT")
+	if flag.NArg() != 1 {
+		log.Fatal("usage: compatible [-record] COMMIT")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, flag.Args(), *record)
+	err := run(ctx, flag.Arg(0), *record)
 	stop()
 	if err != nil {
 		log.Fatal(err)
@@ -48,32 +51,22 @@ func main() {
 // checkout is the root of today's sources, seen from deploy/check.
 const checkout = "../.."
 
-// run compares this checkout with commits, of which the first is the latest release, and returns the breaks as an error.
-// With record it only writes their lists.
-func run(ctx context.Context, commits []string, record bool) error {
+// run compares this checkout with the release commit, and returns the breaks as an error. With record,
+// it only writes the release's list.
+func run(ctx context.Context, commit string, record bool) error {
 	scratch, err := os.MkdirTemp("", "released")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(scratch) }()
-	today := newTree(ctx, checkout, scratch)
-	var latest *tree
-	for _, commit := range slices.Compact(commits) {
-		released := newTree(ctx, filepath.Join(scratch, commit), scratch)
-		latest = cmp.Or(latest, released)
-		if err := extract(ctx, checkout, commit, released.dir); err != nil {
-			return err
-		}
-		if record {
-			err = writeList(ctx, commit, released)
-		} else {
-			err = check(ctx, commit, released, latest, today)
-		}
-		if err != nil {
-			return err
-		}
+	released := newTree(ctx, filepath.Join(scratch, "source"), scratch)
+	if err := extract(ctx, checkout, commit, released.dir); err != nil {
+		return err
 	}
-	return nil
+	if record {
+		return writeList(ctx, commit, released)
+	}
+	return check(ctx, commit, released, newTree(ctx, checkout, scratch))
 }
 
 func listFile(commit string) string { return filepath.Join("compatible", commit+".txt") }
@@ -86,8 +79,8 @@ func writeList(ctx context.Context, commit string, released *tree) error {
 	return os.WriteFile(listFile(commit), []byte(strings.Join(lines, "\n")+"\n"), 0o644)
 }
 
-// check compares today with released, which is the version of commit. latest is the latest release.
-func check(ctx context.Context, commit string, released, latest, today *tree) error {
+// check compares today with released, which is the version of commit.
+func check(ctx context.Context, commit string, released, today *tree) error {
 	recorded, err := readLines(listFile(commit))
 	if err != nil {
 		return fmt.Errorf("%w; make compatible-list BASE=%s writes it", err, commit)
@@ -96,61 +89,35 @@ func check(ctx context.Context, commit string, released, latest, today *tree) er
 	if err != nil {
 		return err
 	}
-	if released != latest {
-		permanent, err := permanentBreaks(released, latest)
-		if err != nil {
-			return err
-		}
-		for _, line := range permanent {
-			fmt.Printf("changed by a release after %s: %s\n", commit, line)
-		}
-		accepted = append(accepted, permanent...)
+	breaks, err := compare(ctx, released, today, exampleBreaks, nameBreaks, protoBreaks, listBreaks(recorded), upgradeBreaks)
+	if breaks = without(breaks, accepted); len(breaks) > 0 {
+		return errors.Join(err, fmt.Errorf("%s\n\nThese have changed since %s. Keep what its docs show, and add the other lines to compatible/accepted.txt",
+			strings.Join(breaks, "\n"), commit))
 	}
-	found, err := compare(ctx, released, today, recorded)
-	if err != nil {
-		return err
+	if err == nil {
+		fmt.Println("compatible with", commit)
 	}
-	if released == latest {
-		printAdded(commit, found.added)
-	}
-	inUpgrade, err := upgradeBreaks(ctx, released, today)
-	if err != nil {
-		inUpgrade = []string{"the upgrade of a node failed: " + err.Error()}
-	}
-	if breaks := without(append(found.breaks, inUpgrade...), accepted); len(breaks) > 0 {
-		return fmt.Errorf("%s\n\nThese have changed since %s. Keep what its docs show, and add the other lines to compatible/accepted.txt", strings.Join(breaks, "\n"), commit)
-	}
-	fmt.Println("compatible with", commit)
-	return nil
+	return err
 }
 
-// printAdded lists the new exported names, so that their author can still make them private.
-func printAdded(commit string, added []string) {
-	if len(added) > 0 {
-		fmt.Printf("%s\n\nThese %d exported names are new since %s. "+
-			"Move those that users don't need to an internal package.\n", strings.Join(added, "\n"), len(added), commit)
-	}
-}
+// A comparison returns a line for each break of one kind. An error means that it could not finish.
+type comparison func(ctx context.Context, released, today *tree) ([]string, error)
 
-// compare compares two versions. recorded is the list of the released binary.
-func compare(ctx context.Context, released, today *tree, recorded []string) (changes, error) {
-	c, err := goChanges(released, today)
-	if err != nil {
-		return c, err
+// compare runs comparisons at the same time, and returns all their breaks and errors.
+func compare(ctx context.Context, released, today *tree, comparisons ...comparison) ([]string, error) {
+	// Build first, so that the comparisons don't each compile the same packages.
+	for _, t := range []*tree{today, released} {
+		if _, err := t.binary(); err != nil {
+			return nil, err
+		}
 	}
-	inProtos, err := protoBreaks(ctx, released.dir, today.dir)
-	if err != nil {
-		return c, err
+	breaks, errs := make([][]string, len(comparisons)), make([]error, len(comparisons))
+	var running sync.WaitGroup
+	for i, c := range comparisons {
+		running.Go(func() { breaks[i], errs[i] = c(ctx, released, today) })
 	}
-	lines, err := list(ctx, released.dir, today)
-	if err != nil {
-		return c, err
-	}
-	c.breaks = append(c.breaks, inProtos...)
-	for _, line := range without(recorded, lines) {
-		c.breaks = append(c.breaks, "gone or changed: "+line)
-	}
-	return c, nil
+	running.Wait()
+	return slices.Concat(breaks...), errors.Join(errs...)
 }
 
 // extract writes the source of a commit into dir. root is the root of this checkout.

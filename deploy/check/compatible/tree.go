@@ -4,32 +4,20 @@ import (
 	"context"
 	_ "embed"
 	"fmt"
-	"go/types"
 	"os"
 	"path/filepath"
 	"sync"
 )
 
-// A tree is the source of one version. It is built and loaded at most once, however many versions
-// it is compared with.
+// A tree is the source of one version.
 type tree struct {
-	dir     string
-	binary  func() (string, error)                    // returns the path of its sluice
-	api     func() (map[string]*types.Package, error) // see load
-	options func() ([]string, error)                  // see listOptions
+	dir    string
+	binary func() (string, error) // builds its sluice on the first call, and returns the path
 }
 
 // newTree returns the version whose source is in dir. Its binary will be below the folder scratch.
 func newTree(ctx context.Context, dir, scratch string) *tree {
-	modFlag := "-mod=mod" // oldsource updates only the root module's requirements, so Go may have to update the others
-	if dir == checkout {
-		modFlag = "-mod=readonly"
-	}
-	t := &tree{dir: dir}
-	t.binary = sync.OnceValues(func() (string, error) { return build(ctx, dir, scratch) })
-	t.api = sync.OnceValues(func() (map[string]*types.Package, error) { return load(ctx, dir, modFlag) })
-	t.options = sync.OnceValues(func() ([]string, error) { return listOptions(ctx, t, scratch) })
-	return t
+	return &tree{dir, sync.OnceValues(func() (string, error) { return build(ctx, dir, scratch) })}
 }
 
 //go:embed _commands.go
