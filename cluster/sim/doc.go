@@ -57,8 +57,7 @@
 //
 // Only the files today_* call machines, tables and codecs. Each of their top-level names begins with "today". The script
 // testdata/base/prepare takes the same files of BASE, renames those to "base", and builds them on the packages of BASE. So no
-// change of today's code reaches the old side. Only a file that BASE lacks is taken from today.
-// If others must differ, a folder in testdata/base that is named after the commit has replacements.
+// change of today's code reaches the old side.
 //
 // Both versions must keep the same promises, except that after a split the old one may count a unit of a short window
 // twice, or an estimate in place of its cost.
