@@ -27,6 +27,9 @@ import (
 
 // This file adds a release's data directory to releasesDir. When nodes learn to store a new kind of
 // record, create one in fill, and have a response in report depend on it.
+//
+// The test compares calendar and fixed windows a minute later, so a directory that was saved just
+// before 00:00, 12:00 or 15:00 UTC fails at once. Delete it, and save it again.
 
 const (
 	checkMethod      = sluicev1.RateLimiterService_Check_FullMethodName
@@ -48,52 +51,37 @@ const (
 
 func hexSHA256(key string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(key))) }
 
-func (r *releaseNode) policy() string {
-	text := `tiers:
+var savedPolicy = fmt.Sprintf(`tiers:
   sliding:
     windows: [{limit: 1000, per: 1h}, {limit: 5000, per: 30d}]
     concurrent: 10
     meters: {tokens: [{limit: 10000, per: 1h}]}
-`
-	if r.version >= "0.2.0" {
-		text += `  calendar:
+  calendar:
     windows: [{limit: 1000, per: calendar_day}, {limit: 5000, per: calendar_month}]
     concurrent: 10
     meters: {tokens: [{limit: 10000, per: calendar_month}]}
-`
-	}
-	if r.version >= "0.6.0" {
-		text += `  bucket: {windows: [{limit: 1, per: 1h, burst: 100}]}
+  bucket: {windows: [{limit: 1, per: 1h, burst: 100}]}
   fixed: {windows: [{limit: 100, per: 12h, fixed: true}]}
   zoned: {time_zone: Asia/Tokyo, windows: [{limit: 100, per: calendar_day}]}
-`
-	}
-	text += `default_tier: sliding
+default_tier: sliding
 organizations:
   snapshot-org: {tier: sliding}
   log-org: {tier: sliding}
   suspended: {tier: sliding}
 keys:
-`
-	text += fmt.Sprintf("  - {sha256: %q, organization: suspended}\n", hexSHA256(listedMember))
-	if r.version >= "0.2.0" {
-		for _, key := range []string{"snapshot-billed", "log-billed"} {
-			text += fmt.Sprintf("  - {sha256: %q, tier: calendar, renews_on: 15}\n", hexSHA256(key))
-		}
-	}
-	if r.version >= "0.5.0" {
-		text += `key_lookup: {url: "http://$application/keys", prefixes: [looked-up-]}` + "\n"
-	}
-	return text
-}
+  - {sha256: %q, organization: suspended}
+  - {sha256: %q, tier: calendar, renews_on: 15}
+  - {sha256: %q, tier: calendar, renews_on: 15}
+key_lookup: {url: "http://$application/keys", prefixes: [looked-up-]}
+`, hexSHA256(listedMember), hexSHA256("snapshot-billed"), hexSHA256("log-billed"))
 
 // A releaseNode runs a release's binary, on real sockets and the real clock.
 type releaseNode struct {
-	t               *testing.T
-	binary, version string
-	dir             string // the working directory
-	ports           nodePorts
-	stop            func()
+	t      *testing.T
+	binary string
+	dir    string // the working directory
+	ports  nodePorts
+	stop   func()
 
 	keys     [][2]string // the keys to report on, each with its tier
 	releases []string    // the requests with which report ends the leases, or ends them again
@@ -103,20 +91,18 @@ type releaseNode struct {
 // saveDataDir has a release's binary write a data directory, and saves that in releasesDir.
 func saveDataDir(t *testing.T, binary string) {
 	version := regexp.MustCompile(`\d+\.\d+\.\d+`).Find(must(exec.CommandContext(t.Context(), binary, "version").Output()))
-	r := &releaseNode{t: t, binary: binary, version: string(version), dir: t.TempDir()}
-	saved, data := filepath.Join(releasesDir, r.version), filepath.Join(r.dir, "data")
+	r := &releaseNode{t: t, binary: binary, dir: t.TempDir()}
+	saved, data := filepath.Join(releasesDir, string(version)), filepath.Join(r.dir, "data")
 	if _, err := os.Stat(saved); err == nil {
 		t.Fatalf("%s exists already", saved)
 	}
-	writePolicy(t, filepath.Join(r.dir, "policy.yaml"), r.policy(), listen(t))
+	writePolicy(t, filepath.Join(r.dir, "policy.yaml"), savedPolicy, listen(t))
 	r.write(filepath.Join(r.dir, "secret"), []byte(savedSecret))
 
 	r.start()
 	r.fill("snapshot")
 	endedLater := r.acquire("snapshot-sliding", "sliding", `"run_id": "ended-in-the-log", "request_cost": 30`)
-	if r.version == "0.4.0" || r.version >= "0.6.0" {
-		r.call(acceptMethod, "{}") // a new cluster doubts its counts
-	}
+	r.call(acceptMethod, "{}") // a new cluster doubts its counts
 	r.writeSnapshots()
 	r.stop()
 
@@ -124,12 +110,7 @@ func saveDataDir(t *testing.T, binary string) {
 	r.start()
 	r.fill("log")
 	r.release(endedLater, `"cost": 11`)
-	if r.version == "0.5.0" {
-		r.call(acceptMethod, "{}")
-	}
-	if r.version >= "0.5.0" {
-		r.suspendOrganization()
-	}
+	r.suspendOrganization()
 	r.stop()
 	stopped, archive := time.Now().UTC(), zipDataDir(t, data)
 
@@ -140,7 +121,7 @@ func saveDataDir(t *testing.T, binary string) {
 		t.Fatal(err)
 	}
 	r.write(filepath.Join(saved, "data.zip"), archive)
-	r.write(filepath.Join(saved, "policy.yaml"), []byte(r.policy()))
+	r.write(filepath.Join(saved, "policy.yaml"), []byte(savedPolicy))
 	r.write(filepath.Join(saved, "report.json"), encodeReport(releaseReport{stopped, r.calls}))
 }
 
@@ -165,29 +146,25 @@ func (r *releaseNode) fill(prefix string) {
 		r.releaseInReport(result.LeaseId, `"cost": 8`)
 	}
 
-	if r.version >= "0.2.0" {
-		r.fillKey(key("calendar", "calendar"), "calendar")
-		r.fillKey(key("billed", "calendar"), "calendar")
-	}
-	if r.version >= "0.3.0" {
-		set := key("set", "calendar")
-		r.check(set, "calendar", 400)
-		r.releaseInReport(r.acquire(set, "calendar", `"run_id": "before-set", "request_cost": 50, "meters": {"tokens": 500}`),
-			`"cost": 10, "meters": {"tokens": 100}`)
-		r.call(setUsageMethod, `{"counts": [
+	r.fillKey(key("calendar", "calendar"), "calendar")
+	r.fillKey(key("billed", "calendar"), "calendar")
+
+	set := key("set", "calendar")
+	r.check(set, "calendar", 400)
+	r.releaseInReport(r.acquire(set, "calendar", `"run_id": "before-set", "request_cost": 50, "meters": {"tokens": 500}`),
+		`"cost": 10, "meters": {"tokens": 100}`)
+	r.call(setUsageMethod, `{"counts": [
 			{"key": %q, "tier": "calendar", "calendar": "calendar_month", "used": 170},
 			{"key": %[1]q, "tier": "calendar", "meter": "tokens", "used": 1700}]}`, set)
-		r.check(set, "calendar", 1)
+	r.check(set, "calendar", 1)
 
-		// Only the usage mark tells that this month goes on, so that the run's extra cost counts in it.
-		zeroed := key("zeroed", "calendar")
-		r.releaseInReport(r.acquire(zeroed, "calendar", `"run_id": "before-set", "request_cost": 50`), `"cost": 80`)
-		r.call(setUsageMethod, `{"counts": [{"key": %q, "tier": "calendar", "calendar": "calendar_month", "used": 0}]}`, zeroed)
-	}
-	if r.version >= "0.6.0" {
-		for _, tier := range []string{"bucket", "fixed", "zoned"} {
-			r.check(key(tier, tier), tier, 7)
-		}
+	// Only the usage mark tells that this month goes on, so that the run's extra cost counts in it.
+	zeroed := key("zeroed", "calendar")
+	r.releaseInReport(r.acquire(zeroed, "calendar", `"run_id": "before-set", "request_cost": 50`), `"cost": 80`)
+	r.call(setUsageMethod, `{"counts": [{"key": %q, "tier": "calendar", "calendar": "calendar_month", "used": 0}]}`, zeroed)
+
+	for _, tier := range []string{"bucket", "fixed", "zoned"} {
+		r.check(key(tier, tier), tier, 7)
 	}
 }
 
@@ -236,11 +213,10 @@ func (r *releaseNode) suspendOrganization() {
 // report records the state of all keys. It then ends all leases, which reveals what they reserved,
 // and records the state again.
 func (r *releaseNode) report() {
-	if r.version >= "0.5.0" {
-		testwait.Until(r.t, "the node knows of the suspension again", func() bool {
-			return r.call(inspectMethod, `{"key": %q}`, listedMember).(*adminv1.InspectResponse).Status == adminv1.KeyStatus_KEY_STATUS_SUSPENDED
-		})
-	}
+	testwait.Until(r.t, "the node knows of the suspension again", func() bool {
+		return r.call(inspectMethod, `{"key": %q}`, listedMember).(*adminv1.InspectResponse).Status == adminv1.KeyStatus_KEY_STATUS_SUSPENDED
+	})
+
 	inspectAll := func() {
 		for _, key := range r.keys {
 			if !r.call(inspectMethod, `{"key": %q, "tier": %q}`, key[0], key[1]).(*adminv1.InspectResponse).Found {
