@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
@@ -44,6 +45,7 @@ func (c windowedNodes) startTogether(names ...string) {
 
 func (c windowedNodes) crashAndRestart(name string) {
 	c.kill(name)
+	synctest.Wait() // the node unlocks its directory in the background
 	c.settle()
 	c.startTogether(name)
 }
