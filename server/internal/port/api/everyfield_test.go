@@ -76,7 +76,7 @@ func fullResult() *decide.Result {
 	return r
 }
 
-// chooseZone keeps either the dates or the boundaries of r, because no decision has both.
+// chooseZone keeps either the dates or the boundaries of r.
 func chooseZone(r *decide.Result, inZone bool) {
 	m := &r.Meters[0]
 	for _, b := range []*limiter.Boundary{&r.ResetAt, &m.ResetAt, &r.Windows[0].EndAt, &m.Windows[0].EndAt} {
@@ -86,6 +86,7 @@ func chooseZone(r *decide.Result, inZone bool) {
 	}
 	if inZone {
 		r.ResetDate, m.ResetDate = 0, 0
+		r.Windows[0].End, m.Windows[0].End = 0, 0 // ends_unix would only repeat period_end, which clients prefer
 	}
 }
 
