@@ -81,6 +81,7 @@ func readLoggedList(t *testing.T) (entries []string) {
 		t.Fatal(err)
 	}
 	hasHeading := false
+	kinds := declaredKinds(t)
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSuffix(line, "\n")
 		switch kind, rest, _ := strings.Cut(line, ": "); {
@@ -92,7 +93,7 @@ func readLoggedList(t *testing.T) (entries []string) {
 		case kind == "status":
 			hasHeading = true
 			for code := range strings.SplitSeq(rest, ", ") {
-				if !slices.Contains(codes[:], code) {
+				if !slices.ContainsFunc(kinds, func(d declaration) bool { return d.kind.Code() == code }) {
 					t.Errorf("%s: there is no code %q", loggedList, code)
 				}
 			}

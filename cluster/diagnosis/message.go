@@ -1,7 +1,5 @@
 package diagnosis
 
-import "slices"
-
 // A Message is a problem or a note in a status.
 type Message struct {
 	// Code is that of a Kind. It stays a string so that codes of later releases are passed on
@@ -22,13 +20,8 @@ func (k Kind) Messages(texts []string) (all []Message) {
 	return all
 }
 
-// Kind returns the kind that m's code names, or Unknown.
-func (m Message) Kind() Kind {
-	if i := slices.Index(codes[:], m.Code); i >= 0 {
-		return Kind(i)
-	}
-	return Unknown
-}
+// Kind returns the kind that m's code names. A code of a later release equals none of the constants.
+func (m Message) Kind() Kind { return Kind(m.Code) }
 
 // Texts returns the text of each message, or nil if there are none.
 func Texts(messages []Message) (texts []string) {

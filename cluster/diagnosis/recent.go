@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -8,13 +9,18 @@ import (
 // RecentFor is how long a Recent shows a condition after it was last seen.
 const RecentFor = 2 * time.Minute
 
+// recentKinds are the kinds that a Recent keeps, in the order of its notes.
+var recentKinds = [...]Kind{
+	CallsFailing, UsageUncounted, OrganizationUncounted, CallerMistake, InternalError, NodeRejected, NodePaused, TracesDropped,
+}
+
 // A Recent has the status notes about conditions that show only in events, such as calls that name a
 // missing tier. The node can't tell when such a condition has been fixed, so a note ends when its events
 // have stopped for RecentFor. Callers can cause most of these events, which is why they are never problems.
 //
 // The zero value is ready, and a nil Recent discards everything. It is safe for concurrent use.
 type Recent struct {
-	byKind [len(codes)]atomic.Pointer[sighting]
+	byKind [len(recentKinds)]atomic.Pointer[sighting]
 }
 
 type sighting struct {
@@ -23,21 +29,22 @@ type sighting struct {
 }
 
 // Report notes an event. Each kind keeps one text, which is replaced at most once a second. Report takes
-// no lock, so it may be called for each request.
+// no lock, so it may be called for each request. It ignores a kind that is not in recentKinds.
 func (r *Recent) Report(kind Kind, text string) {
-	if r == nil {
+	i := slices.Index(recentKinds[:], kind)
+	if r == nil || i < 0 {
 		return
 	}
-	if last := r.byKind[kind].Load(); last == nil || time.Since(last.at) >= time.Second {
-		r.byKind[kind].Store(&sighting{text, time.Now()})
+	if last := r.byKind[i].Load(); last == nil || time.Since(last.at) >= time.Second {
+		r.byKind[i].Store(&sighting{text, time.Now()})
 	}
 }
 
 // Notes returns a note for each kind that was reported within RecentFor.
 func (r *Recent) Notes() (all []Message) {
-	for kind := 0; r != nil && kind < len(r.byKind); kind++ {
-		if last := r.byKind[kind].Load(); last != nil && time.Since(last.at) < RecentFor {
-			all = append(all, Kind(kind).Message("in the last 2 minutes, "+last.text))
+	for i := 0; r != nil && i < len(r.byKind); i++ {
+		if last := r.byKind[i].Load(); last != nil && time.Since(last.at) < RecentFor {
+			all = append(all, recentKinds[i].Message("in the last 2 minutes, "+last.text))
 		}
 	}
 	return all

@@ -27,33 +27,23 @@ A problem makes the cluster not healthy, and a note doesn't. A note that begins 
 `
 
 var (
-	// kindComment matches a constant in kind.go, and the comment after it.
-	kindComment = regexp.MustCompile(`(?m)^\t(\w+) +(?:Kind = iota )?// (.*)$`)
-	meaning     = regexp.MustCompile(`^(Problem|Note|Problem or note): (.+\.)$`)
-	literal     = regexp.MustCompile(`sluice (status( -o json)?|gateway)|--[a-z][a-z-]*|\b[a-z]+_\w+(\.\w+)?`)
-	manualPage  = regexp.MustCompile(`docs/([\w-]+\.md)(#[\w-]+)?`)
+	meaning    = regexp.MustCompile(`^(Problem|Note|Problem or note): (.+\.)$`)
+	literal    = regexp.MustCompile(`sluice (status( -o json)?|gateway)|--[a-z][a-z-]*|\b[a-z]+_\w+(\.\w+)?`)
+	manualPage = regexp.MustCompile(`docs/([\w-]+\.md)(#[\w-]+)?`)
 )
 
 func TestProblemReference(t *testing.T) {
-	source, err := os.ReadFile("kind.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	kinds := kindComment.FindAllStringSubmatch(string(source), -1)
-	if len(kinds) != len(codes) {
-		t.Fatalf("kind.go has %d codes, but %d constants with a comment on the same line", len(codes), len(kinds))
-	}
 	var rows []string
-	for i, kind := range kinds {
-		if Kind(i) == Unknown {
+	for _, d := range declaredKinds(t) {
+		if d.kind == Unknown {
 			continue
 		}
-		m := meaning.FindStringSubmatch(kind[2])
+		m := meaning.FindStringSubmatch(d.comment)
 		if m == nil {
-			t.Fatalf("the comment of %s must match %s", kind[1], meaning)
+			t.Fatalf("the comment of %s must match %s", d.name, meaning)
 		}
 		text := manualPage.ReplaceAllString(literal.ReplaceAllString(m[2], "`$0`"), "[$1](../$1$2)")
-		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", Kind(i).Code(), m[1], text))
+		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", d.kind.Code(), m[1], text))
 	}
 	slices.Sort(rows)
 	page := literal.ReplaceAllString(referenceHead, "`$0`") + strings.Join(rows, "")
