@@ -17,13 +17,9 @@ func (t *Transport) AcceptCounts(ctx context.Context, name string) ([]limiter.Pa
 	if name == t.Name {
 		return t.AcceptOwnCounts(), nil
 	}
-	conn, err := t.operatorConn(name)
+	resp, err := peerv1.NewPeerCountsServiceClient(queryConn{t, name}).AcceptCounts(ctx, new(peerv1.AcceptCountsRequest))
 	if err != nil {
 		return nil, err
-	}
-	resp, err := peerv1.NewPeerCountsServiceClient(conn).AcceptCounts(ctx, new(peerv1.AcceptCountsRequest))
-	if err != nil {
-		return nil, errorFromStatus(name, err)
 	}
 	accepted := make([]limiter.PartitionID, len(resp.GetPartitions()))
 	for i, p := range resp.GetPartitions() {
@@ -32,15 +28,10 @@ func (t *Transport) AcceptCounts(ctx context.Context, name string) ([]limiter.Pa
 	return accepted, nil
 }
 
-// countsService is the other side of Transport.AcceptCounts.
-type countsService struct {
-	peerv1.UnimplementedPeerCountsServiceServer
-	accept func() []limiter.PartitionID
-}
-
-func (s *countsService) AcceptCounts(context.Context, *peerv1.AcceptCountsRequest) (*peerv1.AcceptCountsResponse, error) {
+// AcceptCounts is the other side of Transport.AcceptCounts.
+func (s *service) AcceptCounts(context.Context, *peerv1.AcceptCountsRequest) (*peerv1.AcceptCountsResponse, error) {
 	resp := new(peerv1.AcceptCountsResponse)
-	for _, p := range s.accept() {
+	for _, p := range s.transport.AcceptOwnCounts() {
 		resp.Partitions = append(resp.Partitions, uint32(p))
 	}
 	return resp, nil

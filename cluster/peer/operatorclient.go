@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -16,51 +17,53 @@ import (
 
 // This file sends an operator's queries to a node. operatorservice.go is the other end.
 
-// operatorClient returns a client for questions to the node of that name. For this node itself it returns nil and no
-// error: the caller then asks t.Handler. It returns an error if this node has no stream for calls to the other one. The
-// client uses the connection of that stream, and is of no use when the stream has ended. Neither t.mu nor a node's mu
-// may be held.
-func (t *Transport) operatorClient(name string) (peerv1.PeerServiceClient, error) {
-	if name == t.Name {
-		return nil, nil
-	}
-	conn, err := t.operatorConn(name)
-	if err != nil {
-		return nil, err
-	}
-	return peerv1.NewPeerServiceClient(conn), nil
+// A queryConn carries the unary calls of an operator to another node, on the connection of the stream
+// for calls. Without that stream a call fails at once. Other errors are those of errorFromStatus.
+type queryConn struct {
+	transport *Transport
+	name      string
 }
 
-// operatorConn returns the connection of the stream for calls to another node.
-func (t *Transport) operatorConn(name string) (*grpc.ClientConn, error) {
-	at := ""
-	if n := t.findNode(name); n != nil {
+// Invoke implements grpc.ClientConnInterface. Neither the Transport's mu nor a node's may be held.
+func (c queryConn) Invoke(ctx context.Context, method string, req, resp any, options ...grpc.CallOption) error {
+	var conn *grpc.ClientConn
+	var addr string
+	if n := c.transport.findNode(c.name); n != nil {
 		n.mu.Lock()
-		conn, addr := n.callConn, n.addr
+		conn, addr = n.callConn, n.addr
 		n.mu.Unlock()
-		if conn != nil {
-			return conn, nil
-		}
-		if addr != "" {
-			at = " at " + addr
-		}
 	}
-	return nil, fmt.Errorf("there is no connection to %s%s", name, at)
+	switch {
+	case conn == nil && addr == "":
+		return fmt.Errorf("there is no connection to %s", c.name)
+	case conn == nil:
+		return fmt.Errorf("there is no connection to %s at %s", c.name, addr)
+	}
+	if err := conn.Invoke(ctx, method, req, resp, options...); err != nil {
+		return errorFromStatus(c.name, err)
+	}
+	return nil
+}
+
+// NewStream always fails, because no query is a stream.
+func (queryConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// operatorClient returns a client for questions to another node.
+func (t *Transport) operatorClient(name string) peerv1.PeerServiceClient {
+	return peerv1.NewPeerServiceClient(queryConn{t, name})
 }
 
 // Status asks the node of that name, which may be this one, for its state. It blocks until the answer has come or ctx
 // ends. It returns an error at once if this node is not connected to the other one.
 func (t *Transport) Status(ctx context.Context, name string) (NodeStatus, error) {
-	c, err := t.operatorClient(name)
-	switch {
-	case err != nil:
-		return NodeStatus{}, err
-	case c == nil:
+	if name == t.Name {
 		return t.Handler.Status(), nil
 	}
-	m, err := c.Status(ctx, new(peerv1.StatusRequest))
+	m, err := t.operatorClient(name).Status(ctx, new(peerv1.StatusRequest))
 	if err != nil {
-		return NodeStatus{}, errorFromStatus(name, err)
+		return NodeStatus{}, err
 	}
 	return nodeStatusOf(m), nil
 }
@@ -72,16 +75,12 @@ func (t *Transport) Status(ctx context.Context, name string) (NodeStatus, error)
 // tier names the tier that Exactness in the result is for, as limiter.Tier.Ref returns it; with "" Exactness is 0.
 // The instants in the result are by this node's clock, and Age in the result tells how long ago they were.
 func (t *Transport) Inspect(ctx context.Context, name string, key limiter.Key, tier string) (KeyStatus, error) {
-	c, err := t.operatorClient(name)
-	switch {
-	case err != nil:
-		return KeyStatus{}, err
-	case c == nil:
+	if name == t.Name {
 		return t.Handler.Inspect(ctx, key, tier)
 	}
-	m, err := c.Inspect(ctx, &peerv1.InspectRequest{Key: keyToProto(key), Tier: tier}, grpc.MaxCallRecvMsgSize(maxOperatorReply))
+	m, err := t.operatorClient(name).Inspect(ctx, &peerv1.InspectRequest{Key: keyToProto(key), Tier: tier}, grpc.MaxCallRecvMsgSize(maxOperatorReply))
 	if err != nil {
-		return KeyStatus{}, errorFromStatus(name, err)
+		return KeyStatus{}, err
 	}
 	return keyStatusOf(m, t.Clock()), nil
 }
@@ -91,20 +90,16 @@ func (t *Transport) Inspect(ctx context.Context, name string, key limiter.Key, t
 // not hold the key's partition, there are no leases, and no error. name may be this node's. Without a connection to that node,
 // Leases fails at once.
 func (t *Transport) Leases(ctx context.Context, name string, key *limiter.Key, maxLeases int) (leases []LeaseStatus, more bool, err error) {
-	c, err := t.operatorClient(name)
-	switch {
-	case err != nil:
-		return nil, false, err
-	case c == nil:
+	if name == t.Name {
 		return t.Handler.Leases(ctx, key, maxLeases)
 	}
 	req := &peerv1.LeasesRequest{Most: uint32(min(max(maxLeases, 0), math.MaxInt32))}
 	if key != nil {
 		req.Key = keyToProto(*key)
 	}
-	m, err := c.Leases(ctx, req, grpc.MaxCallRecvMsgSize(maxOperatorReply))
+	m, err := t.operatorClient(name).Leases(ctx, req, grpc.MaxCallRecvMsgSize(maxOperatorReply))
 	if err != nil {
-		return nil, false, errorFromStatus(name, err)
+		return nil, false, err
 	}
 	for _, l := range m.GetLeases() {
 		key, err := keyOf(l.GetKey())
@@ -124,35 +119,24 @@ func (t *Transport) Leases(ctx context.Context, name string, key *limiter.Key, m
 // not decide for the key's partition; nothing has changed then. If no answer came in time, the history may be forgotten or not.
 // name may be this node's. Without a connection to that node, Reset fails at once.
 func (t *Transport) Reset(ctx context.Context, name string, key limiter.Key) (found bool, err error) {
-	c, err := t.operatorClient(name)
-	switch {
-	case err != nil:
-		return false, err
-	case c == nil:
+	if name == t.Name {
 		return t.Handler.Reset(ctx, key)
 	}
-	m, err := c.Reset(ctx, &peerv1.ResetRequest{Key: keyToProto(key)})
-	if err != nil {
-		return false, errorFromStatus(name, err)
-	}
-	return m.GetFound(), nil
+	m, err := t.operatorClient(name).Reset(ctx, &peerv1.ResetRequest{Key: keyToProto(key)})
+	return m.GetFound(), err
 }
 
 // Limited asks the node of that name for up to maxKeys keys: those of which it has counted most lately. maxKeys must not be
 // negative. Limited blocks until the answer has come or ctx ends. name may be this node's. It returns an error if there is no
 // connection to the node.
 func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKeys int) (LimitedKeys, error) {
-	c, err := t.operatorClient(name)
-	switch {
-	case err != nil:
-		return LimitedKeys{}, err
-	case c == nil:
+	if name == t.Name {
 		return t.Handler.Limited(by, maxKeys), nil
 	}
 	req := &peerv1.LimitedRequest{Most: uint32(maxKeys), Requests: by == Requests, WouldDeny: by == WouldDeny}
-	m, err := c.Limited(ctx, req, grpc.MaxCallRecvMsgSize(maxOperatorReply))
+	m, err := t.operatorClient(name).Limited(ctx, req, grpc.MaxCallRecvMsgSize(maxOperatorReply))
 	if err != nil {
-		return LimitedKeys{}, errorFromStatus(name, err)
+		return LimitedKeys{}, err
 	}
 	return limitedKeysOf(m), nil
 }
@@ -160,16 +144,12 @@ func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKey
 // Find asks the node of that name for the keys that match q. It blocks until the answer has come or ctx ends. A key may be in the
 // result twice. name may be this node's. It fails at once without a connection to that node.
 func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey, error) {
-	c, err := t.operatorClient(name)
-	switch {
-	case err != nil:
-		return nil, err
-	case c == nil:
+	if name == t.Name {
 		return t.Handler.Find(q), nil
 	}
-	m, err := c.Find(ctx, queryToProto(q))
+	m, err := t.operatorClient(name).Find(ctx, queryToProto(q))
 	if err != nil {
-		return nil, errorFromStatus(name, err)
+		return nil, err
 	}
 	found := make([]FoundKey, len(m.GetKeys()))
 	for i, k := range m.GetKeys() {
@@ -186,30 +166,22 @@ func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey,
 // known reports whether that node has ever heard of a member of this name.
 // Without a connection to the node, Forget fails at once.
 func (t *Transport) Forget(ctx context.Context, at, former string) (known bool, err error) {
-	c, err := t.operatorClient(at)
-	switch {
-	case err != nil:
-		return false, err
-	case c == nil:
+	if at == t.Name {
 		return t.ForgetMember(former)
 	}
-	m, err := c.Forget(ctx, &peerv1.ForgetRequest{Name: former})
-	if err != nil {
-		return false, errorFromStatus(at, err)
-	}
-	return m.GetKnown(), nil
+	m, err := t.operatorClient(at).Forget(ctx, &peerv1.ForgetRequest{Name: former})
+	return m.GetKnown(), err
 }
 
 // EnvoyRules asks the node of that name for the rules that it has by xDS, and returns them as an encoded response of the xDS
 // server. nodeID is the id by which a node names itself to that server. EnvoyRules blocks until the answer has come or ctx ends.
 // It returns nil if the node has none, is not connected, does not answer, or is this one.
 func (t *Transport) EnvoyRules(ctx context.Context, name, nodeID string) []byte {
-	c, _ := t.operatorClient(name)
-	if c == nil {
+	if name == t.Name {
 		return nil
 	}
 	const overhead = 16 // of the message around the largest response of an xDS server
-	m, _ := c.EnvoyRules(ctx, &peerv1.EnvoyRulesRequest{NodeId: nodeID}, grpc.MaxCallRecvMsgSize(maxOperatorReply+overhead))
+	m, _ := t.operatorClient(name).EnvoyRules(ctx, &peerv1.EnvoyRulesRequest{NodeId: nodeID}, grpc.MaxCallRecvMsgSize(maxOperatorReply+overhead))
 	return m.GetResponse()
 }
 

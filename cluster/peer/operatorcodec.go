@@ -100,25 +100,21 @@ func keyStatusOf(m *peerv1.InspectResponse, now limiter.Instant) KeyStatus {
 }
 
 // keyStatusToProto sends instants as ages, because the nodes' clocks differ.
-func keyStatusToProto(key limiter.Key, k KeyStatus, clock func() limiter.Instant) *peerv1.InspectResponse {
+func keyStatusToProto(key limiter.Key, k KeyStatus) *peerv1.InspectResponse {
 	m := &peerv1.InspectResponse{
 		Node: k.Node, Partition: uint32(k.Partition), Generation: k.Generation, Copies: k.Copies,
 		Permitted: k.Permitted, Exactness: uint32(k.Exactness), Found: k.Found,
 		HorizonNs: nonNegativeNanos(k.State.Horizon), Tombstones: uint32(k.State.Tombstones), Reserved: k.State.Reserved,
 	}
-	age := k.Age
-	if age == nil {
-		age = clock().Sub
-	}
 	for _, e := range k.State.History {
-		m.History = append(m.History, &peerv1.Entry{AgeNs: int64(age(e.At)), Units: e.Units})
+		m.History = append(m.History, &peerv1.Entry{AgeNs: int64(k.Age(e.At)), Units: e.Units})
 	}
 	for i := range k.State.Leases {
 		l := &k.State.Leases[i]
 		hi, lo := l.Run.Words()
 		m.Leases = append(m.Leases, &peerv1.Lease{
 			Key: keyToProto(key), RunHi: hi, RunLo: lo, Nonce: l.Nonce, RunId: l.RunID, TaskId: l.TaskID, RequestId: l.RequestID,
-			Tier: l.Tier, AgeNs: int64(age(l.Acquired)), LeftNs: -int64(age(l.Expiry)), Node: k.Node, Units: l.Taken.Units, NoSlot: l.NoSlot,
+			Tier: l.Tier, AgeNs: int64(k.Age(l.Acquired)), LeftNs: -int64(k.Age(l.Expiry)), Node: k.Node, Units: l.Taken.Units, NoSlot: l.NoSlot,
 		})
 	}
 	return m

@@ -29,7 +29,7 @@ func (s *service) Inspect(ctx context.Context, req *peerv1.InspectRequest) (*pee
 	if err != nil {
 		return nil, errorToStatus(err)
 	}
-	return keyStatusToProto(key, k, s.transport.Clock), nil
+	return keyStatusToProto(key, k), nil
 }
 
 // Leases returns up to req.Most live leases that this node holds: those of req.Key, or all if there is no key.

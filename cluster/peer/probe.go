@@ -63,13 +63,8 @@ func (s *probeSender) run(ctx context.Context, conn *grpc.ClientConn, boot uint6
 	}
 }
 
-type probeService struct {
-	peerv1.UnimplementedPeerProbeServiceServer
-	transport *Transport
-}
-
 // Probe echoes probes until the stream ends or the Transport is closed.
-func (s *probeService) Probe(stream peerv1.PeerProbeService_ProbeServer) error {
+func (s *service) Probe(stream peerv1.PeerProbeService_ProbeServer) error {
 	ended := make(chan error, 1)
 	go func() { ended <- s.echo(stream) }()
 	select {
@@ -80,7 +75,7 @@ func (s *probeService) Probe(stream peerv1.PeerProbeService_ProbeServer) error {
 	}
 }
 
-func (s *probeService) echo(stream peerv1.PeerProbeService_ProbeServer) error {
+func (s *service) echo(stream peerv1.PeerProbeService_ProbeServer) error {
 	first, err := stream.Recv()
 	if err != nil {
 		return err

@@ -72,14 +72,9 @@ func (t *Transport) exchangeProofs(ctx context.Context, conn *grpc.ClientConn, a
 	return nil
 }
 
-type proofService struct {
-	peerv1.UnimplementedPeerProofServiceServer
-	transport *Transport
-}
-
 // Prove is the other side of exchangeProofs. The caller proves first, so a stranger gets nothing to
 // test guesses of the secret with.
-func (s *proofService) Prove(stream peerv1.PeerProofService_ProveServer) error {
+func (s *service) Prove(stream peerv1.PeerProofService_ProveServer) error {
 	t, nonce := s.transport, []byte(rand.Text())
 	if err := stream.Send(&peerv1.ProveResponse{Nonce: nonce}); err != nil {
 		return err

@@ -9,9 +9,13 @@ import (
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// service is the gRPC service that other nodes call.
+// service implements the gRPC services that other nodes call.
 type service struct {
 	peerv1.UnimplementedPeerServiceServer
+	peerv1.UnimplementedPeerProofServiceServer
+	peerv1.UnimplementedPeerProbeServiceServer
+	peerv1.UnimplementedPeerUsageServiceServer
+	peerv1.UnimplementedPeerCountsServiceServer
 	transport *Transport
 }
 

@@ -53,10 +53,10 @@ type Config struct {
 	// OnKeep gets what other nodes pass to Transport.Keep, with a partition that may not exist. It must
 	// not block, and may be nil.
 	OnKeep func(limiter.KeptLease)
-	// Usage reads and sets usage. If it is nil, other nodes get UNIMPLEMENTED.
+	// Usage reads and sets usage. It is required.
 	Usage UsageHandler
 	// AcceptOwnCounts accepts the counts of the partitions that this node holds, and returns those.
-	// nil: there is no such service.
+	// It is required.
 	AcceptOwnCounts func() []limiter.PartitionID
 	// Probes gets probes and echoes. If it is nil, this node has no probes.
 	Probes ProbeHandler
@@ -132,16 +132,13 @@ func New(c Config) *Transport {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 10 * time.Second}),
 	}
 	t.server = grpc.NewServer(append(options, c.ServerOptions...)...)
-	peerv1.RegisterPeerServiceServer(t.server, &service{transport: t})
-	peerv1.RegisterPeerProofServiceServer(t.server, &proofService{transport: t})
+	s := &service{transport: t}
+	peerv1.RegisterPeerServiceServer(t.server, s)
+	peerv1.RegisterPeerProofServiceServer(t.server, s)
+	peerv1.RegisterPeerUsageServiceServer(t.server, s)
+	peerv1.RegisterPeerCountsServiceServer(t.server, s)
 	if c.Probes != nil {
-		peerv1.RegisterPeerProbeServiceServer(t.server, &probeService{transport: t})
-	}
-	if c.Usage != nil {
-		peerv1.RegisterPeerUsageServiceServer(t.server, &usageService{handler: c.Usage})
-	}
-	if c.AcceptOwnCounts != nil {
-		peerv1.RegisterPeerCountsServiceServer(t.server, &countsService{accept: c.AcceptOwnCounts})
+		peerv1.RegisterPeerProbeServiceServer(t.server, s)
 	}
 	t.goroutines.Go(t.watchStreams)
 	t.goroutines.Go(func() {

@@ -20,9 +20,7 @@ func (t *Transport) ReadUsage(ctx context.Context, name string, queries []limite
 	for i, q := range queries {
 		req.Queries[i] = usageQueryToProto(q)
 	}
-	resp, err := callUsage(t, name, func(c peerv1.PeerUsageServiceClient) (*peerv1.ReadUsageResponse, error) {
-		return c.ReadUsage(ctx, req, grpc.MaxCallRecvMsgSize(maxOperatorReply))
-	})
+	resp, err := t.usageClient(name).ReadUsage(ctx, req, grpc.MaxCallRecvMsgSize(maxOperatorReply))
 	return resultsOf(len(queries), resp.GetResults(), err, func(i int, m *peerv1.KeyUsage) (limiter.KeyUsage, error) {
 		if len(m.GetCounts()) != 1+len(queries[i].Tier.Meters()) {
 			return limiter.KeyUsage{}, errInvalidItem
@@ -43,7 +41,7 @@ func (t *Transport) SetUsage(ctx context.Context, name string, updates []limiter
 			TimeZone: timezone.Name(u.Zone),
 		}
 	}
-	resp, err := callUsage(t, name, func(c peerv1.PeerUsageServiceClient) (*peerv1.SetUsageResponse, error) { return c.SetUsage(ctx, req) })
+	resp, err := t.usageClient(name).SetUsage(ctx, req)
 	return resultsOf(len(updates), resp.GetResults(), err, func(_ int, m *peerv1.UsageChange) (limiter.UsageChange, error) {
 		return limiter.UsageChange{
 			Before: m.GetBefore(), End: limiter.Date(m.GetEnd()), OldEnd: limiter.Date(m.GetOldEnd()),
@@ -57,23 +55,12 @@ func (t *Transport) LateDisks(ctx context.Context, name string) (LateDisks, erro
 	if name == t.Name {
 		return t.Usage.LateDisks(), nil
 	}
-	m, err := callUsage(t, name, func(c peerv1.PeerUsageServiceClient) (*peerv1.LateDisksResponse, error) {
-		return c.LateDisks(ctx, new(peerv1.LateDisksRequest))
-	})
+	m, err := t.usageClient(name).LateDisks(ctx, new(peerv1.LateDisksRequest))
 	return LateDisks{Missing: m.GetMissing(), Offering: m.GetOffering()}, err
 }
 
-// callUsage calls another node.
-func callUsage[M any](t *Transport, name string, call func(peerv1.PeerUsageServiceClient) (*M, error)) (*M, error) {
-	conn, err := t.operatorConn(name)
-	if err != nil {
-		return nil, err
-	}
-	m, err := call(peerv1.NewPeerUsageServiceClient(conn))
-	if err != nil {
-		return nil, errorFromStatus(name, err)
-	}
-	return m, nil
+func (t *Transport) usageClient(name string) peerv1.PeerUsageServiceClient {
+	return peerv1.NewPeerUsageServiceClient(queryConn{t, name})
 }
 
 // resultsOf decodes the results of a call with n items. If the call has failed with err, all get that.

@@ -11,15 +11,11 @@ import (
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// usageService is the other side of the Transport's methods in usageclient.go.
-type usageService struct {
-	peerv1.UnimplementedPeerUsageServiceServer
-	handler UsageHandler
-}
+// This file is the other side of the Transport's methods in usageclient.go.
 
 var errTooManyItems = status.Errorf(codes.InvalidArgument, "a request may have at most %d items", MaxUsageItems)
 
-func (s *usageService) ReadUsage(_ context.Context, req *peerv1.ReadUsageRequest) (*peerv1.ReadUsageResponse, error) {
+func (s *service) ReadUsage(_ context.Context, req *peerv1.ReadUsageRequest) (*peerv1.ReadUsageResponse, error) {
 	if len(req.GetQueries()) > MaxUsageItems {
 		return nil, errTooManyItems
 	}
@@ -31,13 +27,13 @@ func (s *usageService) ReadUsage(_ context.Context, req *peerv1.ReadUsageRequest
 		}
 	}
 	resp := new(peerv1.ReadUsageResponse)
-	for _, r := range s.handler.ReadUsage(queries) {
+	for _, r := range s.transport.Usage.ReadUsage(queries) {
 		resp.Results = append(resp.Results, usageToProto(&r))
 	}
 	return resp, nil
 }
 
-func (s *usageService) SetUsage(ctx context.Context, req *peerv1.SetUsageRequest) (*peerv1.SetUsageResponse, error) {
+func (s *service) SetUsage(ctx context.Context, req *peerv1.SetUsageRequest) (*peerv1.SetUsageResponse, error) {
 	if len(req.GetUpdates()) > MaxUsageItems {
 		return nil, errTooManyItems
 	}
@@ -57,7 +53,7 @@ func (s *usageService) SetUsage(ctx context.Context, req *peerv1.SetUsageRequest
 		}
 	}
 	resp := new(peerv1.SetUsageResponse)
-	for _, r := range s.handler.SetUsage(ctx, updates) {
+	for _, r := range s.transport.Usage.SetUsage(ctx, updates) {
 		resp.Results = append(resp.Results, &peerv1.UsageChange{
 			Failure: failureOf(r.Err), Before: r.Value.Before, End: uint32(r.Value.End), OldEnd: uint32(r.Value.OldEnd),
 			EndAt: boundaryToProto(r.Value.EndAt), OldEndAt: boundaryToProto(r.Value.OldEndAt),
@@ -66,7 +62,7 @@ func (s *usageService) SetUsage(ctx context.Context, req *peerv1.SetUsageRequest
 	return resp, nil
 }
 
-func (s *usageService) LateDisks(context.Context, *peerv1.LateDisksRequest) (*peerv1.LateDisksResponse, error) {
-	late := s.handler.LateDisks()
+func (s *service) LateDisks(context.Context, *peerv1.LateDisksRequest) (*peerv1.LateDisksResponse, error) {
+	late := s.transport.Usage.LateDisks()
 	return &peerv1.LateDisksResponse{Missing: late.Missing, Offering: late.Offering}, nil
 }
