@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"sync"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -12,13 +11,14 @@ import (
 
 // An acceptedStream is an open stream that another node has dialled to this one.
 type acceptedStream struct {
-	outbox    *outbox       // what is to be sent on it; nil for calls
-	keepalive signal        // is raised when a keepalive is due
-	ended     chan struct{} // closed when the stream is to end
-	insecure  bool          // it is in plain text, though this node's port takes TLS too
+	outbox    *outbox // what is to be sent on it; nil for calls
+	keepalive signal  // is raised when a keepalive is due
+	insecure  bool    // it is in plain text, though this node's port takes TLS too
 
-	mu        sync.Mutex // guards endReason
-	endReason error      // set before ended is closed
+	// end asks the goroutine that serves the stream to end it with a reason, which must be a gRPC
+	// status. It does not wait, and the caller may hold a node's mu. The first reason is the cause of ended.
+	end   context.CancelCauseFunc
+	ended context.Context
 }
 
 var (
@@ -27,25 +27,6 @@ var (
 	errOutdatedClient = status.Error(codes.FailedPrecondition, "there is a later process of the same name")
 	errStarting       = status.Error(codes.Unavailable, "the node is starting")
 )
-
-// end asks the goroutine that serves the stream to end it with reason, a gRPC status, which must not be nil. end locks s.mu and
-// does not wait, and the caller may hold a node's mu. Only the first reason counts.
-func (s *acceptedStream) end(reason error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.endReason == nil {
-		s.endReason = reason
-		close(s.ended)
-	}
-}
-
-// reason returns what end was called with first. It is nil if end was not called, even if the stream has ended by
-// itself.
-func (s *acceptedStream) reason() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.endReason
-}
 
 // acceptedStream returns the open stream of that kind that n has dialled to this node, nil if there is none. The
 // stream may end at any moment; what is still in its outbox is then lost.
@@ -79,7 +60,8 @@ func (t *Transport) acceptStream(ctx context.Context, kind streamKind, h *peerv1
 	if err := send(ours); err != nil { // also to an outdated process, which learns of the later one by it
 		return nil, nil, err
 	}
-	s := &acceptedStream{keepalive: newSignal(), ended: make(chan struct{}), insecure: insecureHere(ctx)}
+	s := &acceptedStream{keepalive: newSignal(), insecure: insecureHere(ctx)}
+	s.ended, s.end = context.WithCancelCause(context.Background())
 	if kind != callStream {
 		s.outbox = newOutbox()
 	}

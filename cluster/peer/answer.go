@@ -69,8 +69,8 @@ func (s *service) Forward(stream grpc.BidiStreamingServer[peerv1.ForwardRequest,
 				return err
 			}
 			return nil
-		case <-accepted.ended:
-			return accepted.reason()
+		case <-accepted.ended.Done():
+			return context.Cause(accepted.ended)
 		case <-t.stopServing:
 			return sender.sendEncoded(stream)
 		}

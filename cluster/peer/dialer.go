@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -48,11 +47,9 @@ type dialer struct {
 	retry signal        // raised if the next attempt is to be made at once
 	done  chan struct{} // closed when the latest keepOpen has returned; guarded by node.mu
 
-	helloAccepted atomic.Bool                  // on the latest stream
-	silence       atomic.Pointer[silenceTimer] // of the latest stream
-
-	mu           sync.Mutex         // guards cancelStream
-	cancelStream context.CancelFunc // closes the latest stream
+	helloAccepted atomic.Bool                        // on the latest stream
+	silence       atomic.Pointer[silenceTimer]       // of the latest stream
+	cancelStream  atomic.Pointer[context.CancelFunc] // closes the latest stream
 }
 
 // retryNow makes a dialer that waits for its next attempt dial at once. If the dialer is not waiting, it skips its
@@ -60,13 +57,11 @@ type dialer struct {
 // protects that node: retryNow then shortens a later delay, but not this one.
 func (d *dialer) retryNow() { d.retry.raise() }
 
-// closeStream closes the stream, or breaks off the attempt to open one, and does not wait. The dialer then dials again. It locks
-// d.mu, and does nothing before the first attempt.
+// closeStream closes the stream, or breaks off the attempt to open one, and does not wait. The dialer then dials again. It does
+// nothing before the first attempt.
 func (d *dialer) closeStream() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.cancelStream != nil {
-		d.cancelStream()
+	if cancel := d.cancelStream.Load(); cancel != nil {
+		(*cancel)()
 	}
 }
 
@@ -118,9 +113,7 @@ func (d *dialer) keepOpen(ctx context.Context, addr string) {
 func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	d.mu.Lock()
-	d.cancelStream = cancel
-	d.mu.Unlock()
+	d.cancelStream.Store(&cancel)
 
 	changesBefore := d.node.streamChangeCount()
 	dialed, err := d.node.transport.Dial(ctx, addr)
@@ -169,9 +162,9 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 	return true, cmp.Or(raw.mismatch(), err)
 }
 
-// startProbes sends probes on the connection for frames, if both nodes support them.
+// startProbes sends probes on the connection for frames, if this node has probes.
 func (d *dialer) startProbes(ctx context.Context, conn *grpc.ClientConn, h *peerv1.Hello) {
-	if t := d.node.transport; d.kind == frameStream && t.Probes != nil && h.GetRelease() != "" {
+	if t := d.node.transport; d.kind == frameStream && t.Probes != nil {
 		t.goroutines.Go(func() { d.node.probes.run(ctx, conn, h.GetBoot()) })
 	}
 }
@@ -266,7 +259,7 @@ var errOutdatedServer = errors.New("an earlier process of the node is still resp
 
 // handleSilence is called by the stream's timer when nothing has come for silenceTimeout. It closes the stream. If that is the
 // one for frames it closes all streams that this node has dialled to the node, as the node seems to be unreachable. The dialers
-// then open new ones. The timer's mu is held meanwhile; the mu of no dialer may be.
+// then open new ones. The timer's mu is held meanwhile.
 func (d *dialer) handleSilence() {
 	if d.kind == frameStream {
 		d.node.closeDialedStreams()

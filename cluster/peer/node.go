@@ -172,7 +172,7 @@ func (n *node) restartStreams() {
 }
 
 // closeDialedStreams closes the streams that this node has dialled to n, and does not wait for their end. The dialers
-// then open new ones. Streams that n has dialled stay open. The mu of no dialer may be held.
+// then open new ones. Streams that n has dialled stay open.
 func (n *node) closeDialedStreams() {
 	for _, d := range n.dialers {
 		d.closeStream()

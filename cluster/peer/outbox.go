@@ -102,20 +102,14 @@ func newOutbox() *outbox {
 	return &outbox{wake: newSignal(), largePending: make(map[limiter.PartitionID]int)}
 }
 
-// addFrame queues f and wakes the sender. It never blocks, and does not report what it drops for lack of room: the sender logs
-// that. f belongs to the outbox from then on. It locks o.mu.
-func (o *outbox) addFrame(f *ownership.Frame) {
-	o.mu.Lock()
-	o.addFrameLocked(f)
-	o.mu.Unlock()
-	o.wake.raise()
-}
-
-// addFrameLocked queues f, which belongs to the outbox from then on. The caller must raise o.wake afterwards. A
+// addFrame queues f, which belongs to the outbox from then on, and wakes the sender. It never blocks. A
 // frame that is larger than a chunk is split, so that a heartbeat does not wait for large merge requests: a late
-// heartbeat looks like a failure of this node. If a part is dropped for lack of room, o.dropped tells the sender. The caller must
-// hold o.mu.
-func (o *outbox) addFrameLocked(f *ownership.Frame) {
+// heartbeat looks like a failure of this node. If a part is dropped for lack of room, o.dropped tells the sender,
+// which logs that.
+func (o *outbox) addFrame(f *ownership.Frame) {
+	defer o.wake.raise()
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	m := message{frame: f, size: maxFrameSize(f)}
 	if m.size <= chunkSize {
 		o.putLocked(&o.small, m)
@@ -138,21 +132,15 @@ func (o *outbox) addFrameLocked(f *ownership.Frame) {
 	}
 }
 
-// addBatch queues b and wakes the sender. It never blocks. If there is no room for a part of b, it drops that part, and the
-// sender then ends the stream, as no change may be missing. b belongs to the outbox from then on. It locks o.mu.
-func (o *outbox) addBatch(b *ownership.ReplicationBatch) {
-	o.mu.Lock()
-	o.addBatchLocked(b)
-	o.mu.Unlock()
-	o.wake.raise()
-}
-
-// addBatchLocked queues b, which belongs to the outbox from then on. The caller must raise o.wake afterwards. b
-// becomes one small message if possible. Otherwise addBatchLocked splits b. States become large messages, and so does
+// addBatch queues b, which belongs to the outbox from then on, and wakes the sender. It never blocks. b
+// becomes one small message if possible. Otherwise addBatch splits b. States become large messages, and so does
 // a change that is larger than a chunk, or that must not overtake a large message about its partition. The rest
-// becomes small messages of up to chunkSize. If a message is dropped for lack of room, o.dropped tells the sender. The caller
-// must hold o.mu.
-func (o *outbox) addBatchLocked(b *ownership.ReplicationBatch) {
+// becomes small messages of up to chunkSize. If a message is dropped for lack of room, o.dropped tells the sender,
+// which then ends the stream, as no change may be missing.
+func (o *outbox) addBatch(b *ownership.ReplicationBatch) {
+	defer o.wake.raise()
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	if m, ok := o.asOneMessageLocked(b); ok {
 		o.putLocked(&o.small, m)
 		return
@@ -237,7 +225,7 @@ func (o *outbox) asOneMessageLocked(b *ownership.ReplicationBatch) (m message, o
 	return m, !empty && len(b.Snapshots) == 0 && m.size <= chunkSize
 }
 
-// putLargeLocked queues m as a large message. Until finishLarge is called for m, addBatchLocked queues later changes of the same
+// putLargeLocked queues m as a large message. Until finishLarge is called for m, addBatch queues later changes of the same
 // partitions behind it. If there is no room, putLargeLocked drops m, and o.dropped tells the sender. The caller must hold o.mu,
 // and raise o.wake afterwards.
 func (o *outbox) putLargeLocked(m message) {

@@ -6,15 +6,13 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/ownership"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
-
-// A messageStream is the client's side of any stream.
-type messageStream interface{ RecvMsg(m any) error }
 
 // receiveFrames opens a stream for frames through client, and passes those that come to Handler.HandleFrame. It blocks until the
 // stream has ended, as it does when ctx ends, and returns the reason. onHello checks the server's hello. receiveFrames counts the
@@ -46,21 +44,18 @@ func (d *dialer) receiveReplication(ctx context.Context, client peerv1.PeerServi
 	if err != nil {
 		return err
 	}
-	var decoder batchDecoder
+	var reused batchDecoder
 	in := newInbox(func(boot uint64, c *ownership.ReplicationBatch) {
 		n.transport.Handler.HandleReplication(n.name, boot, c)
 	})
 	return d.receiveMessages(stream, onHello, in.waitUntilEmpty, func(boot uint64, b []byte, large bool) error {
-		if large {
-			c, err := new(batchDecoder).decode(b)
-			if err == nil {
-				in.handOver(boot, c, true)
-			}
-			return err
+		decoder := &reused
+		if large { // the inbox keeps it
+			decoder = new(batchDecoder)
 		}
 		c, err := decoder.decode(b)
 		if err == nil {
-			in.handOver(boot, c, false)
+			in.handOver(boot, c, large)
 		}
 		return err
 	})
@@ -72,7 +67,7 @@ func (d *dialer) receiveReplication(ctx context.Context, client peerv1.PeerServi
 // receiveMessages calls waitForHandler, which must block until everything that was delivered has been handled, and then
 // removeStream: the caller must not.
 func (d *dialer) receiveMessages(
-	stream messageStream, onHello helloHandler, waitForHandler func(), deliver func(boot uint64, message []byte, large bool) error,
+	stream grpc.ClientStream, onHello helloHandler, waitForHandler func(), deliver func(boot uint64, message []byte, large bool) error,
 ) error {
 	boot, silence, err := receiveHello(stream, onHello)
 	if err != nil {
@@ -136,7 +131,7 @@ func (a *messageAssembler) add(e *envelope) error {
 //
 // If the message has no hello, receiveHello passes nil, which onHello must refuse. If no message comes, or the
 // message cannot be decoded, receiveHello returns an error and does not call onHello.
-func receiveHello(stream messageStream, onHello helloHandler) (boot uint64, silence *silenceTimer, err error) {
+func receiveHello(stream grpc.ClientStream, onHello helloHandler) (boot uint64, silence *silenceTimer, err error) {
 	var m rawMessage
 	if err := stream.RecvMsg(&m); err != nil {
 		return 0, nil, err

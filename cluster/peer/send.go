@@ -29,17 +29,11 @@ func (s *service) Copies(req *peerv1.CopiesRequest, stream grpc.ServerStreamingS
 	return s.transport.serveMessages(replicationStream, req.GetHello(), stream)
 }
 
-// An envelopeStream is the server's side of a stream of frames or replication batches.
-type envelopeStream interface {
-	SendMsg(m any) error
-	Context() context.Context
-}
-
 // serveMessages serves a stream on which another node gets frames or replication batches: it sends what is queued for that node.
 // h is the hello of that node, and kind is frameStream or replicationStream. serveMessages returns when the stream has ended,
 // with the reason. When Transport.Close is called, it sends what is left and returns. It calls acceptStream and closeAccepted
 // itself, and Handler.ReplicationRestarted for a replicationStream. No lock may be held.
-func (t *Transport) serveMessages(kind streamKind, h *peerv1.Hello, stream envelopeStream) error {
+func (t *Transport) serveMessages(kind streamKind, h *peerv1.Hello, stream grpc.ServerStream) error {
 	n, s, err := t.acceptStream(stream.Context(), kind, h, func(ours *peerv1.Hello) error { return stream.SendMsg(&peerv1.FramesResponse{Hello: ours}) })
 	if err != nil {
 		return err
@@ -65,8 +59,8 @@ func (t *Transport) serveMessages(kind streamKind, h *peerv1.Hello, stream envel
 			}
 		case <-stream.Context().Done():
 			return stream.Context().Err()
-		case <-s.ended:
-			return s.reason()
+		case <-s.ended.Done():
+			return context.Cause(s.ended)
 		case <-t.stopServing:
 			return w.sendAll()
 		}

@@ -44,7 +44,7 @@ func positionsSize(ps []ownership.Position) int {
 }
 
 // maxFrameSize returns an upper bound of the encoded size of f, in bytes. It is itemOverhead for a frame without a
-// heartbeat and items: by that addFrameLocked knows an empty one.
+// heartbeat and items: by that addFrame knows an empty one.
 func maxFrameSize(f *ownership.Frame) int {
 	n := itemOverhead * (1 + len(f.PledgeRequests) + len(f.PledgeReplies) + len(f.VoteRequests) + len(f.VoteReplies) + len(f.Withdrawals) +
 		len(f.Commits) + len(f.CopyRemovals) + len(f.RemovedCopies) + len(f.MergeRequests) + len(f.MergeReplies))
