@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -73,7 +74,7 @@ type uncopied struct {
 	waiting  map[limiter.PartitionID][]*copyWaiter
 	resolved []*copyWaiter
 
-	allCopied signal // is raised when the last of waiting is resolved
+	allCopied wakeup.Signal // is raised when the last of waiting is resolved
 }
 
 // answerOnceCopied gives a call the answer a, which this node decided not before the instant at, as soon as every copy has the
@@ -91,7 +92,7 @@ func (r *request) answerOnceCopied(i int, a peer.Answer, at limiter.Instant) {
 	if closed {
 		r.answer(i, peer.Answer{Unknown: true})
 	}
-	r.node.urgent.raise()
+	r.node.urgent.Raise()
 }
 
 // awaitCopies is answerOnceCopied for all calls, and blocks. It replaces the answers that can't be
@@ -173,7 +174,7 @@ func (n *Node) recheckLocked(p limiter.PartitionID) {
 	})
 	if len(u.waiting[p]) == 0 {
 		if delete(u.waiting, p); len(u.waiting) == 0 {
-			u.allCopied.raise()
+			u.allCopied.Raise()
 		}
 	}
 }

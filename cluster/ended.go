@@ -6,13 +6,14 @@ import (
 	"sync/atomic"
 
 	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/cluster/internal/wakeup"
 )
 
 // ended lists processes that have certainly ended though gossip still counts them as members: of several that end at once it
 // removes one after the other, which takes seconds. The node's view leaves them out, so that they own nothing. A process that is
 // heard again was listed in error. It is safe for concurrent use.
 type ended struct {
-	changed signal // the view is to be built anew
+	changed wakeup.Signal // the view is to be built anew
 
 	any  atomic.Bool // boot is not empty
 	mu   sync.Mutex  // guards boot
@@ -25,7 +26,7 @@ func (e *ended) add(name string, boot uint64) {
 	e.boot[name] = boot
 	e.any.Store(true)
 	e.mu.Unlock()
-	e.changed.raise()
+	e.changed.Raise()
 }
 
 // heard takes a process off the list, as it has just sent something, and raises e.changed. It does nothing unless the node of
@@ -42,7 +43,7 @@ func (e *ended) heard(name string, boot uint64) {
 	}
 	e.mu.Unlock()
 	if listed {
-		e.changed.raise()
+		e.changed.Raise()
 	}
 }
 

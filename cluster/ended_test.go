@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/cluster/internal/wakeup"
 )
 
 // A process that has certainly ended is no member, whatever gossip says, until one of its name starts or it is heard after all.
 func TestEndedProcessesAreNoMembers(t *testing.T) {
-	e := ended{changed: newSignal(), boot: make(map[string]uint64)}
+	e := ended{changed: wakeup.New(), boot: make(map[string]uint64)}
 	members := func(boot uint64) []gossip.Meta { return []gossip.Meta{{Name: "a", Boot: 1}, {Name: "b", Boot: boot}} }
 	expect := func(when string, boot uint64, want int, changed bool) {
 		t.Helper()

@@ -39,7 +39,7 @@ func (n *Node) flushLocked() (results []*copyWaiter) {
 	n.refusing.Store(n.machine.RefusesCalls())
 	n.unheard.Store(n.machine.IsUnheardByAll())
 	if n.machine.IsMerging() {
-		n.merging.raise()
+		n.merging.Raise()
 	}
 	if n.files != nil {
 		n.setPaceLocked()
@@ -49,25 +49,4 @@ func (n *Node) flushLocked() (results []*copyWaiter) {
 	}
 	results, n.uncopied.resolved = n.uncopied.resolved, nil
 	return results
-}
-
-// A signal wakes one goroutine, which receives from it. It has room for one item, which stands for any number of calls of raise.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-// raise does not block.
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
-// clear takes back a raise that nobody has received.
-func (s signal) clear() {
-	select {
-	case <-s:
-	default:
-	}
 }

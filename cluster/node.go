@@ -17,6 +17,7 @@ import (
 	"github.com/overten/sluice/cluster/internal/proof"
 	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/cluster/internal/upgrade"
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	"github.com/overten/sluice/cluster/operator"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
@@ -60,10 +61,10 @@ type Node struct {
 	retrying   atomic.Int64 // requests of which calls wait
 
 	// Changes on their way to the copies: see replication.go.
-	changed     signal      // there are changes to copy
-	urgent      signal      // and an answer waits for them
-	takesSeldom atomic.Bool // see setPaceLocked
-	merging     signal      // a merge has batches left
+	changed     wakeup.Signal // there are changes to copy
+	urgent      wakeup.Signal // and an answer waits for them
+	takesSeldom atomic.Bool   // see setPaceLocked
+	merging     wakeup.Signal // a merge has batches left
 	uncopied    uncopied
 
 	// Who is a member: see membership.go.
@@ -104,10 +105,10 @@ func Start(c Config) (_ *Node, err error) {
 	}
 	n := &Node{
 		Config: c, views: ring.NewBuilder(c.Partitions), started: time.Now(),
-		routes: make([]atomic.Pointer[route], c.Partitions), changed: newSignal(), urgent: newSignal(), merging: newSignal(),
-		superseded: make(chan struct{}), uncopied: uncopied{allCopied: newSignal(), waiting: make(map[limiter.PartitionID][]*copyWaiter)},
+		routes: make([]atomic.Pointer[route], c.Partitions), changed: wakeup.New(), urgent: wakeup.New(), merging: wakeup.New(),
+		superseded: make(chan struct{}), uncopied: uncopied{allCopied: wakeup.New(), waiting: make(map[limiter.PartitionID][]*copyWaiter)},
 		incidents: diagnosis.NewLog(c.Log), absences: absences{of: make(map[string]absence)},
-		ended: ended{changed: newSignal(), boot: make(map[string]uint64)},
+		ended: ended{changed: wakeup.New(), boot: make(map[string]uint64)},
 	}
 	if err := n.deriveKeys(); err != nil {
 		return nil, err
@@ -121,7 +122,7 @@ func Start(c Config) (_ *Node, err error) {
 	}
 	n.table, err = limiter.NewTable(limiter.Config{
 		Partitions: c.Partitions, MaxKeys: c.MaxKeys, WhenFull: c.WhenFull, MaxLeaseMemory: c.MaxLeaseMemory,
-		LargestLimit: c.Rules.LargestLimit, Shared: true, MaxBehind: maxBehind, Wake: n.changed.raise,
+		LargestLimit: c.Rules.LargestLimit, Shared: true, MaxBehind: maxBehind, Wake: n.changed.Raise,
 		Tier: func(ref string) *limiter.Tier { return n.rules.Load().Tier(ref) },
 	})
 	if err != nil {

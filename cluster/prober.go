@@ -9,6 +9,7 @@ import (
 
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/internal/sickness"
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -29,7 +30,7 @@ func (n *Node) HasSlowPeer() bool { return len(n.prober.suspects()) > 0 }
 // It has a lock of its own, so that probes don't wait for the ownership machine.
 type prober struct {
 	node    *Node
-	changed signal // the node needs a new view
+	changed wakeup.Signal // the node needs a new view
 
 	mu       sync.Mutex
 	detector *sickness.Detector
@@ -38,7 +39,7 @@ type prober struct {
 
 func newProber(n *Node) *prober {
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	return &prober{node: n, changed: newSignal(), detector: sickness.New(n.Name, random)}
+	return &prober{node: n, changed: wakeup.New(), detector: sickness.New(n.Name, random)}
 }
 
 // run sends probes until ctx ends.
@@ -58,7 +59,7 @@ func (p *prober) run(ctx context.Context) {
 		p.node.table.ListChecks(after.Alert)
 		if after.Aside != before.Aside {
 			p.node.announce()
-			p.changed.raise()
+			p.changed.Raise()
 		}
 		p.logChange(before, after)
 	}

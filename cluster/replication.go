@@ -31,7 +31,7 @@ func (n *Node) setPaceLocked() {
 		return
 	}
 	n.table.SetMaxBehind(maxBehind)
-	n.urgent.raise() // some changes may have waited for longer
+	n.urgent.Raise() // some changes may have waited for longer
 }
 
 // replicate sends changes to the copies until ctx ends: copyAfter the first change, or at once if an answer waits for the copies.
@@ -70,7 +70,7 @@ func (n *Node) replicateAndPause(timer *time.Timer) {
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
 		n.replicateLocked(m, now)
 		crowded = len(n.uncopied.waiting) > 1
-		n.uncopied.allCopied.clear()
+		n.uncopied.allCopied.Clear()
 	})
 	if !crowded {
 		return

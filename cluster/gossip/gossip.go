@@ -18,6 +18,7 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/internal/upgrade"
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	"github.com/overten/sluice/internal/process/chanlock"
 	"github.com/overten/sluice/internal/process/tick"
 	"github.com/overten/sluice/internal/socket/address"
@@ -53,7 +54,7 @@ type Gossip struct {
 	loops sync.WaitGroup
 
 	updating chanlock.Mutex // serializes Update, its repetitions, Leave and Shutdown
-	updated  chan struct{}  // signals that Update has new metadata, to be sent repeatedly
+	updated  wakeup.Signal  // signals that Update has new metadata, to be sent repeatedly
 
 	mu       sync.Mutex    // guards what follows
 	meta     Meta          // our own
@@ -75,7 +76,7 @@ func Start(c Config) (*Gossip, error) {
 		stop()
 		return nil, err
 	}
-	g := &Gossip{config: s, meta: s.Meta, gate: s.Gate, incidents: diagnosis.NewLog(s.Log, notAccepted), stop: stop, updated: make(chan struct{}, 1)}
+	g := &Gossip{config: s, meta: s.Meta, gate: s.Gate, incidents: diagnosis.NewLog(s.Log, notAccepted), stop: stop, updated: wakeup.New()}
 	g.paths.to = make(map[netip.AddrPort]path)
 	g.meta.Gossip = ""
 	g.encoded, _ = g.meta.encode() // settle did it before

@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/internal/proof"
 	"github.com/overten/sluice/cluster/internal/upgrade"
+	"github.com/overten/sluice/cluster/internal/wakeup"
 )
 
 // Bounds of one round of attempts to reach missing members.
@@ -121,7 +122,7 @@ type attempt struct {
 	g       *Gossip
 	again   bool // living members are tried too
 	ofSeeds bool
-	metOld  chan struct{} // gets a value when old is no longer empty
+	metOld  wakeup.Signal // is raised when old is no longer empty
 
 	mu      sync.Mutex // guards what follows
 	tried   map[netip.AddrPort]bool
@@ -131,7 +132,7 @@ type attempt struct {
 }
 
 func (g *Gossip) attempt() *attempt {
-	return &attempt{g: g, tried: map[netip.AddrPort]bool{}, metOld: make(chan struct{}, 1)}
+	return &attempt{g: g, tried: map[netip.AddrPort]bool{}, metOld: wakeup.New()}
 }
 
 func (a *attempt) failed(err error) {
@@ -216,10 +217,7 @@ func (a *attempt) metOldRelease(addr netip.AddrPort) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.old = append(a.old, addr)
-	select {
-	case a.metOld <- struct{}{}:
-	default:
-	}
+	a.metOld.Raise()
 }
 
 // joinOldClusterEarly calls joinOldCluster shortly after an old seed has responded, unless allTried is closed

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/overten/sluice/cluster/internal/wakeup"
 )
 
 // Bounds of what is remembered about former members.
@@ -25,7 +27,7 @@ const (
 type roster struct {
 	name      string // our name
 	takesBoth bool   // this node reads members that may not be able to read it: see Mode
-	changes   chan struct{}
+	changes   wakeup.Signal
 
 	mu        sync.Mutex        // guards what follows
 	lives     map[string]*life  // by memberlist's name
@@ -56,19 +58,11 @@ type lost struct {
 func newRoster(name string) *roster {
 	return &roster{
 		name:    name,
-		changes: make(chan struct{}, 1),
+		changes: wakeup.New(),
 		lives:   make(map[string]*life),
 		lost:    make(map[string]lost),
 		left:    make(map[string]lost),
 		boots:   make(map[string]uint64),
-	}
-}
-
-// signal makes the channel changes ready to receive from. It never blocks.
-func (r *roster) signal() {
-	select {
-	case r.changes <- struct{}{}:
-	default:
 	}
 }
 
@@ -95,7 +89,7 @@ func (r *roster) present(id string, m Meta, addr netip.AddrPort) {
 	r.arrivedLocked(m.Name)
 	r.version++
 	r.mu.Unlock()
-	r.signal()
+	r.changes.Raise()
 }
 
 func (r *roster) arrivedLocked(name string) {
@@ -111,7 +105,7 @@ func (r *roster) synced(asked bool) {
 	r.mu.Lock()
 	r.exchanged = r.exchanged || asked || !r.takesBoth
 	r.mu.Unlock()
-	r.signal()
+	r.changes.Raise()
 }
 
 // gone records that memberlist took a process for dead. If the process had drained, it has left on purpose, and no attempt is
@@ -121,7 +115,7 @@ func (r *roster) gone(id string, now time.Time) {
 	r.goneLocked(id, now)
 	r.version++
 	r.mu.Unlock()
-	r.signal()
+	r.changes.Raise()
 }
 
 // goneLocked removes the process that memberlist names id, if it is known. It remembers the node as gone at now: in r.left if it
@@ -299,7 +293,7 @@ func (r *roster) reconcile(ids []string, version uint64, now time.Time) bool {
 		}
 	}
 	if changed {
-		r.signal()
+		r.changes.Raise()
 	}
 	return changed
 }

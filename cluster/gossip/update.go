@@ -46,10 +46,7 @@ func (g *Gossip) change(edit func(*Meta)) error {
 	g.meta, g.encoded = m, b
 	g.mu.Unlock()
 	g.spread()
-	select {
-	case g.updated <- struct{}{}:
-	default: // a signal is waiting
-	}
+	g.updated.Raise()
 	return nil
 }
 

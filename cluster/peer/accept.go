@@ -6,14 +6,15 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
 // An acceptedStream is an open stream that another node has dialled to this one.
 type acceptedStream struct {
-	outbox    *outbox // what is to be sent on it; nil for calls
-	keepalive signal  // is raised when a keepalive is due
-	insecure  bool    // it is in plain text, though this node's port takes TLS too
+	outbox    *outbox       // what is to be sent on it; nil for calls
+	keepalive wakeup.Signal // is raised when a keepalive is due
+	insecure  bool          // it is in plain text, though this node's port takes TLS too
 
 	// end asks the goroutine that serves the stream to end it with a reason, which must be a gRPC
 	// status. It does not wait, and the caller may hold a node's mu. The first reason is the cause of ended.
@@ -60,7 +61,7 @@ func (t *Transport) acceptStream(ctx context.Context, kind streamKind, h *peerv1
 	if err := send(ours); err != nil { // also to an outdated process, which learns of the later one by it
 		return nil, nil, err
 	}
-	s := &acceptedStream{keepalive: newSignal(), insecure: insecureHere(ctx)}
+	s := &acceptedStream{keepalive: wakeup.New(), insecure: insecureHere(ctx)}
 	s.ended, s.end = context.WithCancelCause(context.Background())
 	if kind != callStream {
 		s.outbox = newOutbox()

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
@@ -18,7 +19,7 @@ import (
 // An answerSender answers the calls of one stream. Answers that are ready while a message is being sent share the next one.
 type answerSender struct {
 	transport *Transport
-	wake      signal                // for Forward: there is something to send
+	wake      wakeup.Signal         // for Forward: there is something to send
 	offset    ownership.ClockOffset // of the other node's clock, by the stamps on this stream; only receiveCalls uses it
 	delays    delays                // only receiveCalls uses it
 
@@ -46,7 +47,7 @@ func (s *service) Forward(stream grpc.BidiStreamingServer[peerv1.ForwardRequest,
 	if err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
-	sender := &answerSender{transport: t, wake: newSignal()}
+	sender := &answerSender{transport: t, wake: wakeup.New()}
 	sender.offset.Observe(sent, received)
 	n, accepted, err := t.acceptStream(stream.Context(), callStream, hello, func(ours *peerv1.Hello) error {
 		return stream.Send(&peerv1.ForwardResponse{Hello: ours})
@@ -169,7 +170,7 @@ func (s *answerSender) add(call callID, answer *Answer) {
 	last := len(s.encoded) - 1
 	if last < 0 || len(s.encoded[last]) >= chunkSize {
 		s.encoded, last = append(s.encoded, make(rawMessage, 0, 256)), last+1
-		s.wake.raise()
+		s.wake.Raise()
 	}
 	s.encoded[last] = appendAnswer(s.encoded[last], call, answer)
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	"github.com/overten/sluice/internal/socket/rawconn"
 	"github.com/overten/sluice/internal/socket/retransmit"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
@@ -44,7 +45,7 @@ func (k streamKind) String() string { return [...]string{"frames", "copies", "ca
 type dialer struct {
 	node  *node
 	kind  streamKind
-	retry signal        // raised if the next attempt is to be made at once
+	retry wakeup.Signal // raised if the next attempt is to be made at once
 	done  chan struct{} // closed when the latest keepOpen has returned; guarded by node.mu
 
 	helloAccepted atomic.Bool                        // on the latest stream
@@ -55,7 +56,7 @@ type dialer struct {
 // retryNow makes a dialer that waits for its next attempt dial at once. If the dialer is not waiting, it skips its
 // next wait. retryNow never blocks. When the other node has taken a connection and the stream ended soon, the delay
 // protects that node: retryNow then shortens a later delay, but not this one.
-func (d *dialer) retryNow() { d.retry.raise() }
+func (d *dialer) retryNow() { d.retry.Raise() }
 
 // closeStream closes the stream, or breaks off the attempt to open one, and does not wait. The dialer then dials again. It does
 // nothing before the first attempt.

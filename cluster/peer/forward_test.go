@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
@@ -260,7 +261,7 @@ func TestDeadlinesAreTranslatedBetweenClocks(t *testing.T) {
 
 // Answers that the other node does not read take a limited amount of memory.
 func TestUnreadAnswersAreBounded(t *testing.T) {
-	a := &answerSender{wake: newSignal()}
+	a := &answerSender{wake: wakeup.New()}
 	n := 0
 	for ; !a.tooManyUnread(); n++ {
 		a.add(callID{id: uint64(n), kind: Check}, &Answer{Err: limiter.ErrConflict})

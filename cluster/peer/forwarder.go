@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -34,7 +35,7 @@ const (
 // other is Undecided.
 type forwarder struct {
 	clock func() limiter.Instant
-	wake  signal // for sendCalls
+	wake  wakeup.Signal // for sendCalls
 
 	mu                sync.Mutex      // guards what follows
 	connected         bool            // new calls are taken
@@ -65,7 +66,7 @@ func answerAll(calls []pendingCall, a Answer) {
 
 // newForwarder returns a forwarder that refuses calls until setConnected(true).
 func newForwarder(clock func() limiter.Instant) *forwarder {
-	return &forwarder{clock: clock, wake: newSignal(), connectionChanged: clock(), sent: make(map[uint64]pendingCall)}
+	return &forwarder{clock: clock, wake: wakeup.New(), connectionChanged: clock(), sent: make(map[uint64]pendingCall)}
 }
 
 // connection returns whether new calls are taken, and since when they are or are not.
@@ -103,7 +104,7 @@ func (f *forwarder) forward(ctx context.Context, calls []*Call, answer func(i in
 	}
 	f.mu.Unlock()
 	if wasEmpty {
-		f.wake.raise()
+		f.wake.Raise()
 	}
 	answerAll(refused, Answer{Undecided: true})
 }
@@ -125,7 +126,7 @@ func (f *forwarder) addLocked(c pendingCall) bool {
 func (f *forwarder) removedLocked(c pendingCall) {
 	if next, ok := f.flows.leave(c.call); ok {
 		f.queue = append(f.queue, next)
-		f.wake.raise()
+		f.wake.Raise()
 	}
 }
 
@@ -172,7 +173,7 @@ func (f *forwarder) nextMessage() (m rawMessage, refused []pendingCall) {
 		m = appendCall(m, f.lastID, c.call, c.call.Deadline.Sub(now))
 	}
 	if f.queue = slices.Delete(f.queue, 0, n); len(f.queue) > 0 {
-		f.wake.raise()
+		f.wake.Raise()
 	}
 	return f.takeKeptLocked(m, now), refused
 }

@@ -32,7 +32,7 @@ func (f *forwarder) keep(l limiter.KeptLease) {
 		return
 	case len(f.kept) > 0:
 	case f.keptTimer == nil:
-		f.keptTimer = time.AfterFunc(KeepDelay, f.wake.raise)
+		f.keptTimer = time.AfterFunc(KeepDelay, f.wake.Raise)
 	default:
 		f.keptTimer.Reset(KeepDelay)
 	}

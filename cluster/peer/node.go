@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
@@ -55,12 +56,12 @@ type node struct {
 // dials the node before setListed.
 func newNode(t *Transport, name string) *node {
 	n := &node{transport: t, name: name}
-	n.probes = &probeSender{node: n, wake: newSignal()}
+	n.probes = &probeSender{node: n, wake: wakeup.New()}
 	n.forwarder = newForwarder(t.Clock)
 	for kind := range n.dialers {
 		done := make(chan struct{})
 		close(done)
-		n.dialers[kind] = &dialer{node: n, kind: streamKind(kind), retry: newSignal(), done: done}
+		n.dialers[kind] = &dialer{node: n, kind: streamKind(kind), retry: wakeup.New(), done: done}
 	}
 	return n
 }

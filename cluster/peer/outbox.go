@@ -6,6 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
@@ -23,7 +24,7 @@ var errOverflow = status.Error(codes.Aborted, "messages came faster than they co
 // An outbox holds what is to be sent on one stream of frames or replication batches, until the stream's messageSender
 // takes it out. Small messages overtake large ones, but never one about the same partition.
 type outbox struct {
-	wake signal // for the sender
+	wake wakeup.Signal // for the sender
 
 	mu           sync.Mutex // guards what follows
 	small        messageQueue
@@ -99,7 +100,7 @@ func (m *message) recycle() {
 
 // newOutbox returns an empty outbox.
 func newOutbox() *outbox {
-	return &outbox{wake: newSignal(), largePending: make(map[limiter.PartitionID]int)}
+	return &outbox{wake: wakeup.New(), largePending: make(map[limiter.PartitionID]int)}
 }
 
 // addFrame queues f, which belongs to the outbox from then on, and wakes the sender. It never blocks. A
@@ -107,7 +108,7 @@ func newOutbox() *outbox {
 // heartbeat looks like a failure of this node. If a part is dropped for lack of room, o.dropped tells the sender,
 // which logs that.
 func (o *outbox) addFrame(f *ownership.Frame) {
-	defer o.wake.raise()
+	defer o.wake.Raise()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	m := message{frame: f, size: maxFrameSize(f)}
@@ -138,7 +139,7 @@ func (o *outbox) addFrame(f *ownership.Frame) {
 // becomes small messages of up to chunkSize. If a message is dropped for lack of room, o.dropped tells the sender,
 // which then ends the stream, as no change may be missing.
 func (o *outbox) addBatch(b *ownership.ReplicationBatch) {
-	defer o.wake.raise()
+	defer o.wake.Raise()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if m, ok := o.asOneMessageLocked(b); ok {

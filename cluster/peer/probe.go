@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/cluster/internal/sickness"
+	"github.com/overten/sluice/cluster/internal/wakeup"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
@@ -22,7 +23,7 @@ type ProbeHandler interface {
 func (t *Transport) SendProbe(to string, p sickness.Probe) {
 	if n := t.findNode(to); n != nil {
 		n.probes.next.Store(&p)
-		n.probes.wake.raise()
+		n.probes.wake.Raise()
 	}
 }
 
@@ -33,7 +34,7 @@ func (t *Transport) SendProbe(to string, p sickness.Probe) {
 type probeSender struct {
 	node *node
 	next atomic.Pointer[sickness.Probe]
-	wake signal
+	wake wakeup.Signal
 }
 
 // run sends probes to the process at the other end of conn, until the stream or ctx ends.

@@ -165,7 +165,7 @@ func (s *messageSender) encodeLarge() (ready bool) {
 		} else {
 			go func() {
 				encode()
-				s.outbox.wake.raise()
+				s.outbox.wake.Raise()
 			}()
 		}
 	}

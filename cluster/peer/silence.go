@@ -45,7 +45,7 @@ func (n *node) watchStreams(elapsed time.Duration) {
 			continue
 		}
 		if s := n.acceptedStream(d.kind); s != nil {
-			s.keepalive.raise()
+			s.keepalive.Raise()
 		}
 	}
 }
