@@ -58,8 +58,8 @@ func (n *Node) namesake() string {
 	if g == nil {
 		return "" // it is starting
 	}
-	if others := g.Namesakes(); len(others) > 0 {
-		return others[0].String()
+	if others := g.NamesakeProcesses(); len(others) > 0 {
+		return others[0].Addr.String()
 	}
 	return ""
 }

@@ -62,12 +62,7 @@ func (s *settled) announced() netip.Addr { return cmp.Or(s.advertise, s.bind.Add
 // oneAddress returns an IP for a host, which may be an IP or a name. Of several it prefers the first of IPv4. It blocks for up to
 // Timing.Lookup, and returns an error if the name has no address.
 func (s *settled) oneAddress(ctx context.Context, host string) (netip.Addr, error) {
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return plain(ip), nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, s.Timing.Lookup)
-	defer cancel()
-	ips, err := s.Resolve(ctx, host)
+	ips, err := s.lookUp(ctx, host)
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("%q is not an IP address, and DNS cannot resolve it: %w", host, err)
 	}
@@ -80,6 +75,17 @@ func (s *settled) oneAddress(ctx context.Context, host string) (netip.Addr, erro
 		return netip.Addr{}, fmt.Errorf("%q has no address", host)
 	}
 	return plain(ips[0]), nil
+}
+
+// lookUp returns all current addresses of a host, which may be an IP. It resolves a name each time. That blocks for up to
+// Timing.Lookup.
+func (s *settled) lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return []netip.Addr{ip}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.Timing.Lookup)
+	defer cancel()
+	return s.Resolve(ctx, host)
 }
 
 // OwnAddress returns the address of this machine at which other nodes most likely reach it. That is the first one that its host name has, if

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -32,7 +33,6 @@ type Config struct {
 	Timing Timing
 
 	// For tests; nil outside of them.
-	Cut     func(network, addr string) bool                              // nothing is sent to this IP:port by "tcp" or "udp"
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error) // in place of DNS
 	Network Network                                                      // in place of the operating system's sockets
 }
@@ -51,22 +51,17 @@ type Timing struct {
 	Dead         time.Duration // for how long a dead member still gets messages, so that it can object (30 s)
 }
 
-// withDefaults returns a copy of t in which each interval that is 0 or negative has its default.
+// withDefaults returns a copy of t in which each interval that is 0 has its default.
 func (t Timing) withDefaults() Timing {
-	or := func(d *time.Duration, def time.Duration) {
-		if *d <= 0 {
-			*d = def
-		}
-	}
-	or(&t.Probe, 500*time.Millisecond)
-	or(&t.ProbeTimeout, 250*time.Millisecond)
-	or(&t.Gossip, 100*time.Millisecond)
-	or(&t.Sync, 10*time.Second)
-	or(&t.Reconcile, 5*time.Second)
-	or(&t.Rejoin, 3*time.Second)
-	or(&t.Connect, 2*time.Second)
-	or(&t.Lookup, 8*time.Second)
-	or(&t.Dead, 30*time.Second)
+	t.Probe = cmp.Or(t.Probe, 500*time.Millisecond)
+	t.ProbeTimeout = cmp.Or(t.ProbeTimeout, 250*time.Millisecond)
+	t.Gossip = cmp.Or(t.Gossip, 100*time.Millisecond)
+	t.Sync = cmp.Or(t.Sync, 10*time.Second)
+	t.Reconcile = cmp.Or(t.Reconcile, 5*time.Second)
+	t.Rejoin = cmp.Or(t.Rejoin, 3*time.Second)
+	t.Connect = cmp.Or(t.Connect, 2*time.Second)
+	t.Lookup = cmp.Or(t.Lookup, 8*time.Second)
+	t.Dead = cmp.Or(t.Dead, 30*time.Second)
 	return t
 }
 

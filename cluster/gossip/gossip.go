@@ -242,14 +242,6 @@ type Namesake struct {
 // that has crashed stays in the list until gossip notices, after about two seconds.
 func (g *Gossip) NamesakeProcesses() []Namesake { return g.roster.namesakes(g.addr) }
 
-// Namesakes returns the gossip addresses of the NamesakeProcesses.
-func (g *Gossip) Namesakes() (addrs []netip.AddrPort) {
-	for _, other := range g.NamesakeProcesses() {
-		addrs = append(addrs, other.Addr)
-	}
-	return addrs
-}
-
 // Ping reports whether that very process responds within Timing.ProbeTimeout. Another one at its address doesn't count.
 func (g *Gossip) Ping(other Namesake) bool {
 	_, err := g.list.Ping(other.id, net.UDPAddrFromAddrPort(other.Addr))

@@ -81,7 +81,7 @@ func (t *transport) proveTo(conn net.Conn) (net.Conn, error) {
 }
 
 func (t *transport) state() upgrade.State {
-	state, _ := t.gate.State()
+	state, _ := t.config.Gate.State()
 	return state
 }
 
@@ -90,7 +90,7 @@ func (t *transport) mergeState(conn net.Conn) error {
 	if err := binary.Read(conn, binary.BigEndian, &state); err != nil {
 		return err
 	}
-	t.gate.Merge(state)
+	t.config.Gate.Merge(state)
 	return nil
 }
 
@@ -111,7 +111,7 @@ func (t *transport) admit(conn net.Conn) (net.Conn, error) {
 		return replay(conn, header, failingReader{io.EOF}), nil
 	case string(start[1:]) == greeting:
 		return t.verifyDialer(conn)
-	case t.gate.IsOpen() || t.isFromOwnOldCluster(in):
+	case t.config.Gate.IsOpen() || t.isFromOwnOldCluster(in):
 		return replay(conn, header[:len(header)-1], in), nil
 	case t.gossip.isLookingAround() || start[0] != pushPullMessage && start[0] != encryptedMessage:
 		return nil, errors.New("the other side has not proved that it has the cluster secret")

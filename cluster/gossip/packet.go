@@ -27,10 +27,7 @@ func (t *transport) packetMAC(to string, packet []byte) []byte {
 
 // WriteToAddress sends a packet. It is signed unless the receiver may be a node of the old release.
 func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
-	if t.cut != nil && t.cut("udp", a.Addr) {
-		return time.Now(), nil // lost, as a packet is
-	}
-	if !t.gate.IsOpen() || t.gossip.roster.canProve(a.Name) {
+	if !t.config.Gate.IsOpen() || t.gossip.roster.canProve(a.Name) {
 		b = slices.Concat([]byte(signedPrefix), t.packetMAC(a.Name, b), b)
 	}
 	return t.NodeAwareTransport.WriteToAddress(b, a)
@@ -61,7 +58,7 @@ func (t *transport) forwardPackets() {
 // verify reports whether memberlist may read a packet, and removes its signature.
 func (t *transport) verify(p *memberlist.Packet) bool {
 	if !bytes.HasPrefix(p.Buf, []byte(signedPrefix)) {
-		return t.gate.IsOpen()
+		return t.config.Gate.IsOpen()
 	}
 	if len(p.Buf) < signedOverhead {
 		return false

@@ -26,7 +26,7 @@ func TestAPortThatIsClosedForUDPOrTCP(t *testing.T) {
 					if i == 0 {
 						c.Timing.Sync = time.Second // each exchange dials one member at random, and one must pick b
 						c.Log = log.Logger(slog.LevelInfo)
-						c.Cut = func(by, addr string) bool { return by == network && addr == *closed.Load() }
+						c.Network = cutNetwork{nw, func(by, addr string) bool { return by == network && addr == *closed.Load() }}
 					}
 				})
 				during(t, time.Minute, "open ports are no problem", func() bool { return len(nodes[0].Closed()) == 0 })

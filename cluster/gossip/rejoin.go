@@ -62,7 +62,7 @@ func (g *Gossip) rejoinSeeds(ctx context.Context) {
 	var early sync.WaitGroup
 	early.Go(func() { a.joinOldClusterEarly(allTried) })
 	inParallel(g.config.seeds, func(s seed) {
-		ips, err := g.lookUp(ctx, s.host)
+		ips, err := g.config.lookUp(ctx, s.host)
 		if err != nil {
 			a.failed(fmt.Errorf("seed %s: %w", s, err))
 		}
@@ -258,17 +258,6 @@ func (a *attempt) report(ctx context.Context) {
 	default:
 		a.g.config.Log.Debug("gossip: some missing nodes are still unreachable", "error", errors.Join(a.errs...).Error())
 	}
-}
-
-// lookUp returns all current addresses of a host, which may be an IP. It resolves a name each time. That blocks for up to
-// Timing.Lookup.
-func (g *Gossip) lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return []netip.Addr{ip}, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, g.config.Timing.Lookup)
-	defer cancel()
-	return g.config.Resolve(ctx, host)
 }
 
 // inParallel calls f for each item, maxParallel at a time, and returns when all calls have returned.

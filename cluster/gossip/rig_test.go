@@ -1,14 +1,20 @@
 package gossip
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/memberlist"
 
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
 	"github.com/overten/sluice/internal/testkit/testwait"
@@ -58,7 +64,7 @@ func configOf(name string, seeds ...string) Config {
 // start starts a node that is shut down when the test ends.
 func start(t *testing.T, nw Network, c Config) *Gossip {
 	t.Helper()
-	c.Network = nw
+	c.Network = cmp.Or(c.Network, nw)
 	if nw == realSockets { // a busy machine must not look like a dead node
 		c.Timing.Probe, c.Timing.ProbeTimeout, c.Timing.Connect = time.Hour, testwait.Deadline, testwait.Deadline
 	}
@@ -125,6 +131,37 @@ func memberNamed(g *Gossip, name string) Meta {
 	return Meta{}
 }
 
+// A cutNetwork is one node's side of a Network. Nothing is sent by "tcp" or "udp" to an IP:port for
+// which cut returns true.
+type cutNetwork struct {
+	Network
+	cut func(network, addr string) bool
+}
+
+func (n cutNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if n.cut("tcp", addr) {
+		return nil, errors.New("cut off by a test")
+	}
+	return n.Network.Dial(ctx, addr)
+}
+
+func (n cutNetwork) ListenGossip(bind netip.AddrPort) (memberlist.NodeAwareTransport, int, error) {
+	sockets, port, err := n.Network.ListenGossip(bind)
+	return cutSockets{sockets, n.cut}, port, err
+}
+
+type cutSockets struct {
+	memberlist.NodeAwareTransport
+	cut func(network, addr string) bool
+}
+
+func (s cutSockets) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
+	if s.cut("udp", a.Addr) {
+		return time.Now(), nil // lost, as a packet is
+	}
+	return s.NodeAwareTransport.WriteToAddress(b, a)
+}
+
 // A switchboard puts nodes on sides: those on different ones do not hear each other.
 type switchboard struct {
 	mu    sync.Mutex
@@ -136,7 +173,7 @@ func newSwitchboard() *switchboard {
 	return &switchboard{names: make(map[string]string), sides: make(map[string]int)}
 }
 
-// cut is Config.Cut for the node of that name.
+// cut is cutNetwork.cut for the node of that name.
 func (s *switchboard) cut(name string) func(string, string) bool {
 	return func(_, addr string) bool {
 		s.mu.Lock()

@@ -22,7 +22,7 @@ func split(t *testing.T, nw Network, change func(*Config)) ([]*Gossip, *switchbo
 	t.Helper()
 	board := newSwitchboard()
 	nodes := startAll(t, nw, 4, func(_ int, c *Config) {
-		c.Cut = board.cut(c.Meta.Name)
+		c.Network = cutNetwork{nw, board.cut(c.Meta.Name)}
 		if change != nil {
 			change(c)
 		}
@@ -95,7 +95,7 @@ func TestSplitHealsThroughSeeds(t *testing.T) {
 func TestIsolatedNodeComesBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw Network) {
 		board := newSwitchboard()
-		nodes := startAll(t, nw, 3, func(_ int, c *Config) { c.Cut = board.cut(c.Meta.Name) })
+		nodes := startAll(t, nw, 3, func(_ int, c *Config) { c.Network = cutNetwork{nw, board.cut(c.Meta.Name)} })
 		board.know(nodes...)
 		board.move(1, "a") // the seed of the others, which has no seed itself
 		testwait.Until(t, "a is alone", func() bool { return names(nodes[0]) == "a" })

@@ -15,15 +15,12 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/overten/sluice/cluster/internal/proof"
-	"github.com/overten/sluice/cluster/internal/upgrade"
 )
 
 // How often to try when the kernel picks the port: it may be free for TCP and taken for UDP.
 const bindTries = 10
 
 var (
-	errCut = errors.New("cut off by a test")
-
 	// Of a node that was dialled. Those who read them have given its address by --join.
 	errNoGossip = errors.New("that address is not a gossip port: --join needs the other node's --gossip port (7946 by default)")
 	errNoAnswer = errors.New("the other node closed the connection without responding: check that both nodes have the same --label, " +
@@ -39,17 +36,13 @@ const firstOfAnswers = "\x02\x06\x09\x0a\x0d"
 // peer doesn't delay a shutdown.
 type transport struct {
 	memberlist.NodeAwareTransport
-	port    int     // of both sockets
-	network Network // nil: the operating system's
+	port    int // of both sockets
 	ctx     context.Context
-	cut     func(network, addr string) bool // nil: never
-	dialled func(addr string, err error)    // is called after each attempt to connect
-	joining sync.Map                        // the *joinAttempt of each call of join, by the name that it has made up
+	joining sync.Map // the *joinAttempt of each call of join, by the name that it has made up
 
 	id     string // memberlist's name for this process
 	gossip *Gossip
 	config *settled
-	gate   *upgrade.Gate
 	tls    *tls.Config
 
 	accepted   chan net.Conn           // what StreamCh returns
@@ -75,8 +68,8 @@ func newTransport(ctx context.Context, g *Gossip, id string, logger *log.Logger)
 		return nil, err
 	}
 	t := &transport{
-		NodeAwareTransport: sockets, port: port, network: s.Network, ctx: ctx, cut: s.Cut, dialled: g.paths.dialled,
-		id: id, gossip: g, config: &g.config, gate: g.gate, tls: secured,
+		NodeAwareTransport: sockets, port: port, ctx: ctx,
+		id: id, gossip: g, config: &g.config, tls: secured,
 		accepted: make(chan net.Conn), packets: make(chan *memberlist.Packet),
 	}
 	t.down, t.setDown = context.WithCancel(context.Background())
@@ -162,7 +155,7 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	secured, err := t.proveTo(conn)
 	if err != nil {
 		_ = conn.Close()
-		if !errors.Is(err, errOldRelease) || !t.gate.IsOpen() && !attempt.allowsOldRelease {
+		if !errors.Is(err, errOldRelease) || !t.config.Gate.IsOpen() && !attempt.allowsOldRelease {
 			attempt.handshake = err
 			return nil, err
 		}
@@ -173,14 +166,10 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	return &observedConn{secured, attempt}, nil
 }
 
-// connect dials addr, and passes the result to t.dialled. The end of t.ctx closes the connection.
+// connect dials addr, and passes the result to paths.dialled. The end of t.ctx closes the connection.
 func (t *transport) connect(addr string, timeout time.Duration) (net.Conn, error) {
-	if t.cut != nil && t.cut("tcp", addr) {
-		t.dialled(addr, errCut)
-		return nil, errCut
-	}
 	conn, err := t.dial(addr, timeout)
-	t.dialled(addr, err)
+	t.gossip.paths.dialled(addr, err)
 	if err != nil {
 		return nil, err
 	}
@@ -188,8 +177,8 @@ func (t *transport) connect(addr string, timeout time.Duration) (net.Conn, error
 }
 
 func (t *transport) dial(addr string, timeout time.Duration) (net.Conn, error) {
-	if t.network != nil {
-		return t.network.Dial(t.ctx, addr)
+	if t.config.Network != nil {
+		return t.config.Network.Dial(t.ctx, addr)
 	}
 	dialer := net.Dialer{Timeout: timeout}
 	return dialer.DialContext(t.ctx, "tcp", addr)
