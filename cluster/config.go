@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
@@ -16,9 +15,6 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 )
-
-// Protocol is the version of the messages between nodes. Nodes of different versions do not form a cluster.
-const Protocol = 1
 
 // Config says how a node takes part in its cluster. A field is required unless its comment names a default.
 type Config struct {
@@ -75,15 +71,13 @@ type Config struct {
 	PeerDial   []grpc.DialOption                          // for connections to other nodes; nil: plain text
 
 	Network gossip.Network // replaces the operating system's sockets in tests; otherwise nil
-
-	PeerCredentials credentials.TransportCredentials // of that port, unless PeerServer has some; nil: plain text
 }
 
 // DefaultBootstrapAfter is how long a node with seeds tries to reach one before it starts alone.
 const DefaultBootstrapAfter = 10 * time.Second
 
 // complete sets the defaults of c. It checks only Name, Zone, MinMembers, BootstrapAfter and Lost, and leaves c unchanged if one
-// is wrong. Call it once: it adds PeerCredentials to PeerServer.
+// is wrong.
 func (c *Config) complete() error {
 	switch {
 	case c.Name == "":
@@ -107,9 +101,6 @@ func (c *Config) complete() error {
 	}
 	if c.Listen == nil {
 		c.Listen = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
-	}
-	if c.PeerCredentials != nil {
-		c.PeerServer = append([]grpc.ServerOption{grpc.Creds(c.PeerCredentials)}, c.PeerServer...)
 	}
 	if c.Wall == nil {
 		c.Wall = time.Now

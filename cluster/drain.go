@@ -13,16 +13,14 @@ const settlePoll = 20 * time.Millisecond
 
 // AwaitSettled blocks until this node is [Node.Settled]. If ctx ends first, it returns ctx.Err().
 func (n *Node) AwaitSettled(ctx context.Context) error {
-	for {
-		if n.Settled() {
-			return nil
-		}
+	for !n.Settled() {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(settlePoll):
 		}
 	}
+	return nil
 }
 
 // hasJoined reports whether this node has its first view.

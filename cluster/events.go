@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
@@ -14,7 +15,6 @@ import (
 // viewChange returns the attributes of the log's line about a new view. old is nil before the first. They are keys and values in
 // turn, for slog. A node that has restarted is both in "left" and in "joined".
 func viewChange(old, view *ring.View) []any {
-	var joined, left []string
 	var before []ring.Member
 	moved := 0
 	if old != nil {
@@ -24,19 +24,8 @@ func viewChange(old, view *ring.View) []any {
 				moved++
 			}
 		}
-		for _, m := range before {
-			if now, ok := view.Member(m.Name); !ok || now.Boot != m.Boot {
-				left = append(left, m.Name)
-			}
-		}
 	}
-	for _, m := range view.Members() {
-		if old == nil {
-			joined = append(joined, m.Name)
-		} else if was, ok := old.Member(m.Name); !ok || was.Boot != m.Boot {
-			joined = append(joined, m.Name)
-		}
-	}
+	joined, left := missingFrom(before, view.Members()), missingFrom(view.Members(), before)
 	change := []any{
 		"view", viewID(view.ID()), "members", len(view.Members()), "was", len(before), "joined", joined, "left", left, "partitions_moved", moved,
 	}
@@ -44,6 +33,16 @@ func viewChange(old, view *ring.View) []any {
 		change = append(change, "set_aside", aside)
 	}
 	return change
+}
+
+// missingFrom returns the names of the candidates whose processes are not among members.
+func missingFrom(members, candidates []ring.Member) (names []string) {
+	for _, c := range candidates {
+		if !slices.ContainsFunc(members, func(m ring.Member) bool { return m.Name == c.Name && m.Boot == c.Boot }) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }
 
 // losses has how many partitions this node had begun to hold without a handover when it last looked. Node.mu guards it.

@@ -16,6 +16,9 @@ type Gate interface {
 	// Enter blocks until so many calls may be decided, whose callers wait until deadline at most. It returns nil if the node
 	// has no time for them until then.
 	Enter(calls int, deadline limiter.Instant) Turn
+	// IsBusy reports whether the node has no time to spare, and IsOverloaded whether it rejects calls.
+	IsBusy() bool
+	IsOverloaded() bool
 }
 
 // A Turn is the time in which calls are decided. Leave ends it. Call Share after every TurnCalls calls: it lets others
@@ -79,11 +82,7 @@ func (n *Node) arrivedTooLate(c *peer.Call, now limiter.Instant) bool {
 // the network or from short pauses, and a rejection for overload would keep callers from retrying.
 func (n *Node) mayBeBusy() bool {
 	gate := n.gate.Load()
-	if gate == nil {
-		return true
-	}
-	load, ok := (*gate).(interface{ IsBusy() bool })
-	return !ok || load.IsBusy()
+	return gate == nil || (*gate).IsBusy()
 }
 
 // refuseChecks answers the checks among pending with ErrOverloaded, and returns the other calls, unanswered. Both are indexes in

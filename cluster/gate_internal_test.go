@@ -30,6 +30,9 @@ func (g *gateLog) Enter(calls int, _ limiter.Instant) Turn {
 	return g
 }
 
+func (g *gateLog) IsBusy() bool       { return true }
+func (g *gateLog) IsOverloaded() bool { return false }
+
 func (g *gateLog) Share() { g.shared++ }
 func (g *gateLog) Leave() { g.left++ }
 

@@ -63,9 +63,5 @@ func (m *loadMeter) isOverloaded() bool {
 		return true
 	}
 	gate := n.gate.Load()
-	if gate == nil {
-		return false
-	}
-	admission, ok := (*gate).(interface{ IsOverloaded() bool })
-	return ok && admission.IsOverloaded()
+	return gate != nil && (*gate).IsOverloaded()
 }

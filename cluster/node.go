@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"hash/fnv"
 	"io"
@@ -240,7 +241,7 @@ func (n *Node) PeerServices() map[string]grpc.ServiceInfo { return n.transport.S
 func (n *Node) meta() gossip.Meta {
 	return gossip.Meta{
 		Name: n.Name, Boot: n.Boot(), Draining: n.draining.Load(), Peer: n.Peer, GRPC: n.GRPC, Admin: n.Admin,
-		Protocol: Protocol, Ring: ring.Fingerprint(n.Partitions), Keys: n.fingerprint, Policy: fingerprint(n.rules.Load().Policy),
+		Protocol: peer.Protocol, Ring: ring.Fingerprint(n.Partitions), Keys: n.fingerprint, Policy: fingerprint(n.rules.Load().Policy),
 		AllowsAside: !n.NeverSetAside, WantsAside: n.Sickness().Aside, Zone: n.Zone, InheritedName: n.NameSource == NameInherited,
 	}
 }
@@ -273,14 +274,9 @@ func (n *Node) Close(ctx context.Context) (err error) {
 		n.stop()
 		n.workers.Wait()
 		n.endWaiting()
-		err = n.transport.Close(ctx)
-		if e := n.gossip.Shutdown(); err == nil {
-			err = e
-		}
+		err = cmp.Or(n.transport.Close(ctx), n.gossip.Shutdown())
 		if n.files != nil {
-			if e := n.files.finish(ctx, clean); err == nil {
-				err = e
-			}
+			err = cmp.Or(err, n.files.finish(ctx, clean))
 		}
 	})
 	return err

@@ -68,15 +68,6 @@ func (r *roster) former() (all []peer.Former) {
 // hears reports whether this node has heard another one lately, and can ask it.
 func (r *roster) hears(name string) bool { return r.transport.UnreachableFor(name) == 0 }
 
-// unreachedSeeds returns why this node, which has not met any other, reaches none of those that --join names. It returns "" if it has met
-// one, or if --join names no other.
-func (r *roster) unreachedSeeds() string {
-	if err := r.gossip().Unreached(); err != nil {
-		return strings.ReplaceAll(err.Error(), "\n", "; ")
-	}
-	return ""
-}
-
 // forget stops reporting a former member as missing, dialling its last address, and waiting for its disk. Without it one
 // machine that is gone for good keeps the cluster unhealthy for a day, and may block SetUsage for a month.
 //

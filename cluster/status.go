@@ -40,7 +40,12 @@ func (r *Reporter) Disk() journal.Status { return r.disk.status() }
 
 // UnreachedSeeds returns why this node reaches none of the nodes that --join names. It returns "" once
 // it has met another node, or if --join names no other.
-func (r *Reporter) UnreachedSeeds() string { return r.roster.unreachedSeeds() }
+func (r *Reporter) UnreachedSeeds() string {
+	if err := r.roster.gossip().Unreached(); err != nil {
+		return strings.ReplaceAll(err.Error(), "\n", "; ")
+	}
+	return ""
+}
 
 // Status returns how this node is, and what is wrong with it.
 func (r *Reporter) Status() peer.NodeStatus {

@@ -4,9 +4,5 @@ package cluster
 
 import "time"
 
-// suspension notices nothing on this system.
-type suspension struct{}
-
-func newSuspension() *suspension { return new(suspension) }
-
-func (*suspension) since() time.Duration { return 0 }
+// sleptSinceBoot notices no suspension on this system.
+func sleptSinceBoot() time.Duration { return 0 }

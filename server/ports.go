@@ -189,7 +189,7 @@ func (n *Node) plainTextNotes() (notes []string) {
 // protectPeers sets in of how nodes encrypt and authenticate their connections.
 func (n *Node) protectPeers(of *cluster.Config) {
 	of.Listen = func(at string) (net.Listener, error) { return n.listen(at, n.guards.peer) }
-	of.PeerServer, of.PeerCredentials = securerpc.ServerOptions(n.guards.peer, autherror.Status), nil
+	of.PeerServer = securerpc.ServerOptions(n.guards.peer, autherror.Status)
 	of.PeerDial = securerpc.DialOptionsOver(n.guards.peer, n.dialer())
 }
 

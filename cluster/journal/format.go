@@ -26,7 +26,6 @@ const (
 	preamble    = len(magic) + 1
 	blockHeader = 4 + 4 + 8 + 8
 	blockClock  = 8 // where the clock begins, which the checksum includes
-	maxBlock    = 1 << 31
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/overten/sluice/internal/bitset"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -13,27 +14,23 @@ const ackDelay = 20 * time.Millisecond
 
 // pendingAcks are the acknowledgements that wait for the next replication batch to one node.
 type pendingAcks struct {
-	partitions []limiter.PartitionID // each once
-	bits       []uint64              // the same as a set, with a bit for each partition
-	urgent     bool                  // the next batch must have them
+	partitions []limiter.PartitionID           // each once
+	isPending  bitset.Set[limiter.PartitionID] // the same as a set
+	urgent     bool                            // the next batch must have them
 	lastSent   limiter.Instant
 }
 
 // add has a later batch say how far this node's copy of a partition has come. The next Tick sends one at the latest.
 func (a *pendingAcks) add(id limiter.PartitionID) {
-	word, bit := int(id/64), uint64(1)<<(id%64)
-	for len(a.bits) <= word {
-		a.bits = append(a.bits, 0)
-	}
-	if a.bits[word]&bit == 0 {
-		a.bits[word] |= bit
+	if !a.isPending.Has(id) {
+		a.isPending.Add(id)
 		a.partitions = append(a.partitions, id)
 	}
 }
 
 // reset empties the list, which was sent now.
 func (a *pendingAcks) reset(now limiter.Instant) {
-	clear(a.bits)
+	clear(a.isPending)
 	a.partitions, a.urgent, a.lastSent = a.partitions[:0], false, now
 }
 
