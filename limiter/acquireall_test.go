@@ -235,7 +235,7 @@ func (m *leaseModel) settleOne(t *testing.T, table *Table, r *rand.Rand, now Ins
 	}
 	l := live[r.IntN(len(live))]
 	cost := r.IntN(l.units + 1)
-	released, settled, err := table.Settle(l.ref, new(Cost(cost)), now)
+	released, settled, err := table.SettleMeters(l.ref, new(Cost(cost)), nil, now)
 	if !released || !settled || err != nil {
 		t.Fatalf("a live lease was settled: %v, %v, %v", released, settled, err)
 	}

@@ -358,7 +358,7 @@ func BenchmarkSettle(b *testing.B) {
 				}
 				ended := &runs[i%open]
 				if i > open {
-					if released, _, err := table.Settle(*ended, c.cost(i), now); !released || err != nil {
+					if released, _, err := table.SettleMeters(*ended, c.cost(i), nil, now); !released || err != nil {
 						b.Fatal(released, err)
 					}
 				}

@@ -77,7 +77,7 @@ func (r *calendarRig) reserve(cost Cost) LeaseRef {
 
 func (r *calendarRig) settle(ref LeaseRef, cost Cost) {
 	r.t.Helper()
-	if _, settled, err := r.table.Settle(ref, &cost, r.now); err != nil || !settled {
+	if _, settled, err := r.table.SettleMeters(ref, &cost, nil, r.now); err != nil || !settled {
 		r.t.Fatalf("settled %v, %v", settled, err)
 	}
 }

@@ -92,7 +92,7 @@ func TestCapturesAreOfTheirMoment(t *testing.T) {
 				refs = append(refs, ref)
 			}
 		case 4:
-			if _, _, err := table.Settle(ref, nil, now); err != nil {
+			if _, _, err := table.SettleMeters(ref, nil, nil, now); err != nil {
 				t.Error(err)
 			}
 		case 5:

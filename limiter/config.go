@@ -47,7 +47,7 @@ type Config struct {
 	Wake func()
 	// Tier returns the tier with this Ref, or nil if there is none. A lease uses it to settle meters that
 	// its acquisition didn't name, and for all its meters if it was adopted or its stored record lists none.
-	// A bucket or a fixed window needs it to count a cost above the estimate as [Table.Settle] says.
+	// A bucket or a fixed window needs it to count a cost above the estimate as [Table.SettleMeters] says.
 	// It may be nil, and is called as Wake is.
 	Tier func(ref string) *Tier
 }

@@ -143,7 +143,7 @@ func (p *holderAndCopy) ask(both bool) {
 			left, err := table.Renew(ref, a.TTL, nil, now)
 			return []any{left, err}
 		case kind < 37:
-			ok, settled, err := table.Settle(ref, real, now)
+			ok, settled, err := table.SettleMeters(ref, real, nil, now)
 			return []any{ok, settled, err}
 		case kind < 38:
 			found, err := table.Reset(key, now)
@@ -306,7 +306,7 @@ func TestCopyNeverForgetsEarly(t *testing.T) {
 			}
 			h := &hits[len(hits)-1-r.IntN(min(len(hits), 30))]
 			real := Cost(r.Uint64N(h.units + 1))
-			_, settled, err := table.Settle(h.of, &real, now)
+			_, settled, err := table.SettleMeters(h.of, &real, nil, now)
 			if err != nil {
 				rt.Fatal(err)
 			}

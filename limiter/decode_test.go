@@ -32,7 +32,7 @@ var sampleState = sync.OnceValues(func() (snapshot, changes []byte) {
 			panic(err)
 		}
 		if i%4 == 0 {
-			table.Settle(LeaseRef{Key: key, Run: a.Run, Nonce: i}, new(Cost(i)), now)
+			table.SettleMeters(LeaseRef{Key: key, Run: a.Run, Nonce: i}, new(Cost(i)), nil, now)
 		}
 		other.Check(key, stepTiers[8], 1, now)
 	}

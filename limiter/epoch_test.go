@@ -46,7 +46,7 @@ func TestOnlyLostLeasesComeBack(t *testing.T) {
 	lost, lostToo := acquire(first, 4, MinTTL), acquire(first, 5, MinTTL)
 	second.Doubt(0, Recovering, now, false)
 	own := acquire(second, 6, MinTTL)
-	if ok, _, err := second.Settle(released, nil, now); !ok || err != nil {
+	if ok, _, err := second.SettleMeters(released, nil, nil, now); !ok || err != nil {
 		t.Fatal(ok, err)
 	}
 	now = now.Add(2 * MinTTL)

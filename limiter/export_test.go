@@ -11,7 +11,7 @@ func bytesAsString(b []byte) string { return unsafe.String(unsafe.SliceData(b), 
 
 // released reports whether a lease was live and is released. The table must be permitted.
 func released(t *Table, ref LeaseRef, now Instant) bool {
-	ok, _, err := t.Settle(ref, nil, now)
+	ok, _, err := t.SettleMeters(ref, nil, nil, now)
 	if err != nil {
 		panic(err)
 	}

@@ -49,7 +49,7 @@ func goldenStory(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 		{"lease", changeLease, func() error { return acquire(RunHash{5, 6}) }},
 		{"second-lease", changeLease, func() error { return acquire(RunHash{8, 9}) }},
 		{"released", changeTombstone, func() error {
-			_, _, err := table.Settle(LeaseRef{Key: key, Tier: 1, Run: RunHash{8, 9}, Nonce: 7}, nil, now)
+			_, _, err := table.SettleMeters(LeaseRef{Key: key, Tier: 1, Run: RunHash{8, 9}, Nonce: 7}, nil, nil, now)
 			return err
 		}},
 		{"prolonged", changeExtended, func() error { table.Prolong(1, time.Second, now.Add(-time.Second)); return nil }},
@@ -107,7 +107,7 @@ func goldenCosts(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 	}
 	settle := func(run uint64, cost Cost, noSlot bool) func() error {
 		return func() error {
-			_, _, err := table.Settle(LeaseRef{Key: key, Run: RunHash{run, 6}, Nonce: 7, NoSlot: noSlot}, &cost, now)
+			_, _, err := table.SettleMeters(LeaseRef{Key: key, Run: RunHash{run, 6}, Nonce: 7, NoSlot: noSlot}, &cost, nil, now)
 			return err
 		}
 	}
@@ -195,7 +195,7 @@ func TestEncodingIsStable(t *testing.T) {
 		}
 		end := func(of *Table) any {
 			of.Permit(1, forEver)
-			_, settled, err := of.Settle(LeaseRef{Key: key, Run: RunHash{2, 6}, Nonce: 7, NoSlot: true}, new(Cost), now.Add(time.Minute))
+			_, settled, err := of.SettleMeters(LeaseRef{Key: key, Run: RunHash{2, 6}, Nonce: 7, NoSlot: true}, new(Cost), nil, now.Add(time.Minute))
 			tier := goldenTier(t, TierSpec{Name: "any", Windows: []Window{{Limit: 100, Per: time.Minute}}})
 			return []any{settled, err, of.Check(key, tier, 0, now.Add(time.Minute))}
 		}

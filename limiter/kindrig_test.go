@@ -134,7 +134,7 @@ func (r *kindRig) reserve(cost Cost) LeaseRef {
 // settle reports whether the lease was still live.
 func (r *kindRig) settle(ref LeaseRef, cost Cost) bool {
 	r.t.Helper()
-	released, settled, err := r.holder.Settle(ref, &cost, r.now)
+	released, settled, err := r.holder.SettleMeters(ref, &cost, nil, r.now)
 	if err != nil || released != settled {
 		r.t.Fatalf("released %t, settled %t, %v", released, settled, err)
 	}

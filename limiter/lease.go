@@ -38,7 +38,7 @@ type Lease struct {
 	details   *leaseDetails // nil for most leases
 }
 
-// Taken says what a run took of its tier's windows when it was acquired, so that Table.Settle can correct that.
+// Taken says what a run took of its tier's windows when it was acquired, so that Table.SettleMeters can correct that.
 type Taken struct {
 	Units uint32 // 0: the acquisition had no cost
 	// Period is for how many milliseconds the key's history can take the units back. For sliding windows that is as long as
@@ -72,7 +72,7 @@ func (l Lease) listed() Lease {
 	return l
 }
 
-// returnable returns how many units of the lease Table.Settle may return.
+// returnable returns how many units of the lease Table.SettleMeters may return.
 func (l *Lease) returnable() uint32 {
 	if l.Taken.Kept {
 		return 0

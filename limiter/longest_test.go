@@ -60,7 +60,9 @@ func BenchmarkLongestCall(b *testing.B) {
 		{"hits/expire", hits, 1, func(table *Table, _ int) { table.Check(key, tier, 1, expired) }},
 		{"hits/thin", hits, 1, func(table *Table, _ int) { table.Check(key, tier, 1, start.Add(time.Hour)) }},
 		{"hits/reset", hits, 1, func(table *Table, _ int) { _, _ = table.Reset(key, start) }},
-		{"hits/settle", since, 1, func(table *Table, _ int) { _, _, _ = table.Settle(reserved, new(Cost), start.Add(time.Minute)) }},
+		{"hits/settle", since, 1, func(table *Table, _ int) {
+			_, _, _ = table.SettleMeters(reserved, new(Cost), nil, start.Add(time.Minute))
+		}},
 		{"hits/inspect", hits, 1, func(table *Table, _ int) { table.Inspect(key, start) }},
 		{"hits/capture", hits, 1, func(table *Table, _ int) { table.Capture(0, Scope{}) }},
 	} {

@@ -137,7 +137,7 @@ func TestMergeLeases(t *testing.T) {
 				for _, s := range steps {
 					ref := LeaseRef{Key: key, Run: run(1), Nonce: s.nonce}
 					if s.op == "release" {
-						tables[i].Settle(ref, nil, now)
+						tables[i].SettleMeters(ref, nil, nil, now)
 					} else if g, err := tables[i].Acquire(&Acquisition{Key: key, Tier: tier, Run: run(1), TTL: s.ttl, Nonce: s.nonce}, now); err != nil || !g.Granted {
 						t.Fatal(g, err)
 					}

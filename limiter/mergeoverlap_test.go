@@ -132,7 +132,7 @@ func (w *splitMonth) reserve(table *Table, units Cost) LeaseRef {
 }
 
 func (w *splitMonth) settle(table *Table, ref LeaseRef, cost Cost) {
-	if _, settled, err := table.Settle(ref, &cost, w.now); !settled {
+	if _, settled, err := table.SettleMeters(ref, &cost, nil, w.now); !settled {
 		w.t.Fatalf("a reservation was not settled: %v", err)
 	}
 }
@@ -297,7 +297,7 @@ func TestAReservationOfTheOtherSideIsSettledAfterTheMerge(t *testing.T) {
 			open := w.reserve(other, 5000)
 			replica := w.merge(one, w.state(one, other), Overlap{Until: test.until})
 			for _, table := range []*Table{one, one, replica} { // a repeated release gets the same result
-				_, settled, _ := table.Settle(open, new(Cost(100)), w.now)
+				_, settled, _ := table.SettleMeters(open, new(Cost(100)), nil, w.now)
 				if u := w.usage(table).Windows; settled != test.settled || u[monthWindow].Used != test.used || u[weekWindow].Used != test.used {
 					t.Errorf("settled is %v and the usage %+v, want %v and %d units", settled, u, test.settled, test.used)
 				}

@@ -241,11 +241,9 @@ func (s *state) keepAfterLeases(r *record, hits *timeline) {
 		return
 	}
 	oldest := forEver
-	for _, list := range s.leasesOf(r).lists() {
-		for l := range list.liveAt(beforeAll) {
-			if l.granted.returnable() > 0 {
-				oldest = min(oldest, l.granted.Acquired)
-			}
+	for l := range s.leasesOf(r).liveAt(beforeAll) {
+		if l.returnable() > 0 {
+			oldest = min(oldest, l.Acquired)
 		}
 	}
 	for i := range hits.entries {

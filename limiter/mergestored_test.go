@@ -215,7 +215,7 @@ func TestARunReturnsItsUnitsAfterItsKeyWasRewritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.offer(newer, 1000)
-	if _, _, err := w.holder.Settle(LeaseRef{Key: storedKey(0), Nonce: g.Nonce}, new(Cost(1)), w.now); err != nil {
+	if _, _, err := w.holder.SettleMeters(LeaseRef{Key: storedKey(0), Nonce: g.Nonce}, new(Cost(1)), nil, w.now); err != nil {
 		t.Fatal(err)
 	}
 	w.want(31)
@@ -231,7 +231,7 @@ func TestANewerVersionDoesNotUndoASettlement(t *testing.T) {
 	w.admit(0, 20)
 	newer := w.save()
 	w.begin(older)
-	if _, _, err := w.holder.Settle(LeaseRef{Key: storedKey(0), Nonce: g.Nonce}, new(Cost(1)), w.now); err != nil {
+	if _, _, err := w.holder.SettleMeters(LeaseRef{Key: storedKey(0), Nonce: g.Nonce}, new(Cost(1)), nil, w.now); err != nil {
 		t.Fatal(err)
 	}
 	w.offer(newer, 1000)
@@ -252,7 +252,7 @@ func TestARunFromACopysDiskReturnsItsOwnUnits(t *testing.T) {
 	w.holder = w.copy
 	w.begin(w.save())
 	w.admit(0, 5)
-	if _, _, err := w.holder.Settle(LeaseRef{Key: storedKey(0), Nonce: g.Nonce}, new(Cost(0)), w.now); err != nil {
+	if _, _, err := w.holder.SettleMeters(LeaseRef{Key: storedKey(0), Nonce: g.Nonce}, new(Cost(0)), nil, w.now); err != nil {
 		t.Fatal(err)
 	}
 	if state, _ := w.holder.Inspect(storedKey(0), w.now); len(state.History) != 1 || state.History[0].At < w.now {

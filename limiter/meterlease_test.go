@@ -136,7 +136,7 @@ func TestALeaseKeepsItsMetersWhereverItMoves(t *testing.T) {
 func TestAReleaseEndsReservationsWithoutThePolicy(t *testing.T) {
 	r := startRun(t)
 	r.policy = nil
-	_, _, err := r.table.Settle(r.ref, new(Cost), r.now)
+	_, _, err := r.table.SettleMeters(r.ref, new(Cost), nil, r.now)
 	r.must(err)
 	if state, _ := r.table.Inspect(meteredKey.Meter("tokens"), r.now); state.Reserved != 0 {
 		t.Errorf("%d tokens are still reserved", state.Reserved)

@@ -38,7 +38,7 @@ func TestPendingLeases(t *testing.T) {
 	}
 	ref := LeaseRef{Key: key, Run: a.Run, Nonce: a.Nonce}
 	for _, want := range []bool{true, false} {
-		if released, settled, err := b.table.Settle(ref, new(Cost(0)), b.now); released != want || !settled && want || err != nil {
+		if released, settled, err := b.table.SettleMeters(ref, new(Cost(0)), nil, b.now); released != want || !settled && want || err != nil {
 			t.Errorf("given back: %v, %v, %v, want %v", released, settled, err, want)
 		}
 	}

@@ -29,7 +29,7 @@ func TestUndecided(t *testing.T) {
 		}
 		_, err1 := table.Acquire(&Acquisition{Key: key, Tier: tier, TTL: MinTTL}, now)
 		_, err2 := table.Renew(LeaseRef{Key: key}, MinTTL, tier, now)
-		_, _, err3 := table.Settle(LeaseRef{Key: key}, nil, now)
+		_, _, err3 := table.SettleMeters(LeaseRef{Key: key}, nil, nil, now)
 		_, err4 := table.Reset(key, now)
 		for _, err := range []error{err1, err2, err3, err4} {
 			if !errors.Is(err, ErrUndecided) {

@@ -66,7 +66,7 @@ func TestMergeOfPiecesRevivesNoLease(t *testing.T) {
 		}
 	}
 	winner, loser := newTwoHolders(t, func(table *Table) { acquire(table, 1, MaxTTL) })
-	if ok, _, err := loser.Settle(LeaseRef{Key: key, Run: run, Nonce: 1}, nil, now); err != nil || !ok {
+	if ok, _, err := loser.SettleMeters(LeaseRef{Key: key, Run: run, Nonce: 1}, nil, nil, now); err != nil || !ok {
 		t.Fatal(ok, err)
 	}
 	pieces := []Piece{take(loser)}

@@ -31,7 +31,7 @@ func TestALostLeaseStaysReleased(t *testing.T) {
 			table.Doubt(0, Recovering, now, false)
 		}
 		if c.release {
-			if released, _, err := table.Settle(ref, nil, now); released || err != nil {
+			if released, _, err := table.SettleMeters(ref, nil, nil, now); released || err != nil {
 				t.Errorf("%s: %v %v", c.name, released, err)
 			}
 		}
@@ -64,7 +64,7 @@ func TestReleasedLeaseStaysReleasedAfterTheNextOfItsRun(t *testing.T) {
 	first := acquire(1)
 	holder.SetEpoch(0, 2)
 	holder.Doubt(0, Recovering, now, false)
-	if ok, _, err := holder.Settle(first, nil, now); !ok || err != nil {
+	if ok, _, err := holder.SettleMeters(first, nil, nil, now); !ok || err != nil {
 		t.Fatal(ok, err)
 	}
 	second := acquire(2)
@@ -73,7 +73,7 @@ func TestReleasedLeaseStaysReleasedAfterTheNextOfItsRun(t *testing.T) {
 	}
 	follower.SetEpoch(0, 2)
 	follower.Permit(0, forEver)
-	if ok, _, err := holder.Settle(second, nil, now); !ok || err != nil {
+	if ok, _, err := holder.SettleMeters(second, nil, nil, now); !ok || err != nil {
 		t.Fatal(ok, err)
 	}
 	next := sharedTable(t, Config{})

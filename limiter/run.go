@@ -24,7 +24,7 @@ type Acquisition struct {
 	TTL       time.Duration // MinTTL to MaxTTL
 	Nonce     uint64        // random, and the same in each retry; the nonce of the lease is made of it, see SameAttempt
 	// Cost is how many units to take of the tier's windows in the same step. 0: the windows must let a unit pass,
-	// but nothing is taken. nil: the windows do not matter. Settle corrects it when the run ends.
+	// but nothing is taken. nil: the windows do not matter. SettleMeters corrects it when the run ends.
 	Cost *Cost
 	// NoSlot asks for a reservation: a lease that takes units and no slot, also if the tier allows no runs. Cost must be
 	// set; if it is 0 there is no lease, and Granted says whether a unit would pass. It is not the same as a run of the same

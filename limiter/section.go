@@ -249,13 +249,8 @@ func (d *Decoded) Close(v Version) {
 // end earlier, or the lease's units would move to before the lease, and it would return those of other requests.
 func (s *state) lastAcquired() (last Instant) {
 	for _, set := range s.sets.sets {
-		if set == nil {
-			continue
-		}
-		for _, list := range set.lists() {
-			for l := range list.liveAt(beforeAll) {
-				last = max(last, l.granted.Acquired)
-			}
+		for l := range set.liveAt(beforeAll) {
+			last = max(last, l.Acquired)
 		}
 	}
 	return last

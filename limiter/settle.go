@@ -14,31 +14,26 @@ import "slices"
 //   - Until a lease has ended, trim keeps as many units more as the lease may return. So what is left still fills every
 //     window that was full, whichever units were trimmed. For that a lease is added before its units are counted.
 
-// Settle ends a lease, frees its slot, and says what the run has really cost, from 0 to MaxCost units. If that is less than its
-// acquisition took, it is as if the rest had never been taken: but other units may then leave a window up to one tick
-// later. If it is more, the difference is counted now, even if that exceeds a limit. If cost is nil, what was taken
-// stays. Calendar windows and fixed windows count either difference in the period of the acquisition. A token
-// bucket can be overdrawn by one burst, and gets units back for MaxTTL or its fill time, whichever is longer.
-//
-// released is false if the lease has ended before or is not known, and no slot is freed then.
-// settled reports whether the cost counts: by this call or, if the lease was released
-// before, by that release. It is false for a lease that has expired or is not known, for one that was granted by
-// a node that knew no costs, and for a refund that Taken.Kept prevents. Then what was taken stays. It is also false if
-// an earlier release has counted another cost, which then stays.
-func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled bool, err error) {
-	return t.SettleMeters(ref, cost, nil, now)
-}
-
 // SettleMeters ends the lease ref, frees its slot, and counts what the run really used in place of
 // what it took: cost for the tier's windows, and the Cost of each meter in used, whether it was
 // reserved or not. If cost is nil, or used lacks a meter, what was taken stays counted.
 //
+// A cost is from 0 to MaxCost units. If it is less than the acquisition took, it is as if the rest had
+// never been taken: but other units may then leave a window up to one tick later. If it is more, the
+// difference is counted now, even if that exceeds a limit. Calendar windows and fixed windows count
+// either difference in the period of the acquisition. A token bucket can be overdrawn by one burst,
+// and gets units back for MaxTTL or its fill time, whichever is longer.
+//
 // Nothing is counted for a run that a shadow tier would have denied or had no room for, and
 // settled is true all the same.
 //
-// released is false if the lease had already ended or is unknown. settled says that cost and all of
-// used count, by this call or by an earlier release; see Settle. A meter that the acquisition named
-// is settled whatever the policy says now. A meter fails to settle if
+// released is false if the lease had already ended or is unknown, and no slot is freed then. settled
+// says that cost and all of used count, by this call or by an earlier release. It is false for a lease
+// that has expired or is not known, for one that was granted by a node that knew no costs, and for a
+// refund that Taken.Kept prevents. Then what was taken stays. It is also false if an earlier release
+// has counted another cost, which then stays.
+//
+// A meter that the acquisition named is settled whatever the policy says now. A meter fails to settle if
 //   - it needs a new record, and the table has no room;
 //   - the acquisition didn't name it, and the lease's tier is gone;
 //   - an earlier release ended the lease without it, or with another amount of it; or

@@ -70,7 +70,7 @@ func (w *splitWorld) settle(tables ...*Table) {
 	}
 	cost := Cost(w.r.IntN(h.units + 2))
 	for _, table := range tables {
-		_, settled, err := table.Settle(h.of, &cost, w.now)
+		_, settled, err := table.SettleMeters(h.of, &cost, nil, w.now)
 		if err != nil {
 			w.t.Fatal(err)
 		}
@@ -237,7 +237,7 @@ func TestMergeReturnsWhatWasSettledElsewhere(t *testing.T) {
 			if !settles {
 				continue
 			}
-			if _, settled, err := w.tables[i].Settle(ref, new(Cost(10)), w.now); !settled || err != nil {
+			if _, settled, err := w.tables[i].SettleMeters(ref, new(Cost(10)), nil, w.now); !settled || err != nil {
 				t.Errorf("%s: settled %v, %v", c.name, settled, err)
 			}
 		}
@@ -258,7 +258,7 @@ func TestMergeReturnsWhatWasSettledElsewhere(t *testing.T) {
 				t.Errorf("%s: %d units are left, want %d", c.name, left, c.left)
 			}
 		}
-		if _, settled, _ := one.Settle(ref, new(Cost(10)), w.now); !settled {
+		if _, settled, _ := one.SettleMeters(ref, new(Cost(10)), nil, w.now); !settled {
 			t.Errorf("%s: a repeated release does not say that the cost counts", c.name)
 		}
 	}

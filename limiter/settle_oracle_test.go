@@ -49,7 +49,7 @@ func (o *oracle) remove(from Instant, units int) {
 	}
 }
 
-// settle is what Table.Settle does to the history.
+// settle is what Table.SettleMeters does to the history.
 func (o *oracle) settle(l *oracleLease, cost int, now Instant) {
 	if less := l.units - cost; less > 0 && l.mayReturn(now) {
 		o.remove(millis(l.acquired.ceilMillis()), less)
@@ -183,7 +183,7 @@ func (w *costWorld) step() {
 	case len(w.ended) > 0:
 		l := w.ended[r.IntN(len(w.ended))]
 		cost := Cost(r.IntN(5))
-		released, settled, err := w.table.Settle(l.ref, &cost, w.now)
+		released, settled, err := w.table.SettleMeters(l.ref, &cost, nil, w.now)
 		if released || err != nil {
 			w.t.Fatalf("step %d: a lease that had ended was released again, %v", w.steps, err)
 		}
@@ -269,11 +269,11 @@ func (w *costWorld) settleLease(l *oracleLease) {
 		cost = l.units + w.r.IntN(1+l.units)
 	}
 	real := Cost(cost)
-	released, settled, err := w.table.Settle(l.ref, &real, w.now)
+	released, settled, err := w.table.SettleMeters(l.ref, &real, nil, w.now)
 	if !released || !settled || err != nil {
 		w.t.Fatalf("step %d: a live lease was settled: %v, %v, %v", w.steps, released, settled, err)
 	}
-	if _, again, _ := w.table.Settle(l.ref, &real, w.now); !again {
+	if _, again, _ := w.table.SettleMeters(l.ref, &real, nil, w.now); !again {
 		w.t.Fatalf("step %d: the repeated release does not say that the cost counts", w.steps)
 	}
 	l.cost = &real

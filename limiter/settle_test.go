@@ -21,7 +21,7 @@ func (b *leaseTest) reserve(key, run string, units Cost) (Grant, LeaseRef) {
 // settle releases a lease, and says what it has cost.
 func (b *leaseTest) settle(ref LeaseRef, cost Cost) (released, settled bool) {
 	b.t.Helper()
-	released, settled, err := b.table.Settle(ref, &cost, b.now)
+	released, settled, err := b.table.SettleMeters(ref, &cost, nil, b.now)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -139,7 +139,7 @@ func TestSettleCountsTheRealCostOnce(t *testing.T) {
 func TestReleaseWithoutACostKeepsTheUnits(t *testing.T) {
 	b := newLeaseTest(t, TierSpec{})
 	_, ref := b.reserve("k", "run", 60)
-	if released, settled, err := b.table.Settle(ref, nil, b.now); !released || settled || err != nil {
+	if released, settled, err := b.table.SettleMeters(ref, nil, nil, b.now); !released || settled || err != nil {
 		t.Errorf("%v, %v, %v", released, settled, err)
 	}
 	if released, settled := b.settle(ref, 0); released || settled || b.left("k") != 40 {

@@ -201,7 +201,7 @@ func TestSettlementsWithoutAmounts(t *testing.T) {
 				t.Fatal(err)
 			}
 			table.Permit(1, forEver)
-			if _, settled, err := table.Settle(ref, new(Cost(77)), now.Add(time.Minute)); settled != (name == tt.older) || err != nil {
+			if _, settled, err := table.SettleMeters(ref, new(Cost(77)), nil, now.Add(time.Minute)); settled != (name == tt.older) || err != nil {
 				t.Errorf("%s: with another cost, settled is %v; error %v", name, settled, err)
 			}
 		}

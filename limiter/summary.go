@@ -52,7 +52,7 @@ func (s *summary) appendField(b []byte, id Identity, base Instant) []byte {
 	var room [64]byte
 	content := binary.AppendUvarint(appendIdentity(room[:0], id), uint64(s.kept))
 	content = s.head.append(content, base)
-	return append(binary.AppendUvarint(append(b, tagSummary), uint64(len(content))), content...)
+	return appendField(b, tagSummary, content)
 }
 
 // A recordSummary is a decoded summary.

@@ -71,7 +71,7 @@ func (b *leaseTest) finish(key, run string, ttl time.Duration) (*Acquisition, Le
 	a := b.acquisition(key, run, ttl)
 	a.Key, a.Run, a.Cost = b.hasher.Organization("acme"), b.hasher.RunOf(a.Key, run), new(Cost(1))
 	g, ref := b.acquire(a)
-	if released, _, err := b.table.Settle(ref, a.Cost, b.now); !g.Granted || !released || err != nil {
+	if released, _, err := b.table.SettleMeters(ref, a.Cost, nil, b.now); !g.Granted || !released || err != nil {
 		b.t.Fatalf("%+v, released %t, %v", g, released, err)
 	}
 	b.now = b.now.Add(time.Millisecond)
@@ -79,7 +79,7 @@ func (b *leaseTest) finish(key, run string, ttl time.Duration) (*Acquisition, Le
 }
 
 func (b *leaseTest) remembers(table *Table, a *Acquisition, ref LeaseRef) bool {
-	released, settled, _ := table.Settle(ref, a.Cost, b.now)
+	released, settled, _ := table.SettleMeters(ref, a.Cost, nil, b.now)
 	_, err := table.Acquire(a, b.now)
 	return !released && settled && errors.Is(err, ErrGone)
 }

@@ -180,7 +180,7 @@ func (c *cluster) endRunInOrder(order string, ref limiter.LeaseRef, cost limiter
 		case "renew":
 			_, err = c.tables[c.holder(0, c.side["b"])].Renew(ref, time.Minute, c.tier, c.now)
 		case "settle":
-			_, _, err = c.tables[c.holder(0, c.side["b"])].Settle(ref, &cost, c.now)
+			_, _, err = c.tables[c.holder(0, c.side["b"])].SettleMeters(ref, &cost, nil, c.now)
 		}
 		if err != nil {
 			c.t.Fatal(err)
@@ -226,7 +226,7 @@ func TestACostOnTheDiskOfASideWithoutHitsCounts(t *testing.T) {
 	ref := c.reserve(holder, tier, 100)
 	c.move(far, 1)
 	c.run(15 * time.Second)
-	if _, settled, err := c.tables[far].Settle(ref, new(limiter.Cost(3)), c.now); settled || err != nil {
+	if _, settled, err := c.tables[far].SettleMeters(ref, new(limiter.Cost(3)), nil, c.now); settled || err != nil {
 		t.Fatal(settled, err)
 	}
 	c.stopToDisk(far, "a", "b", "c")

@@ -170,7 +170,7 @@ func TestASideFromADiskTellsOnlyOfNewLeases(t *testing.T) {
 	c.files = map[string]*memoryFiles{"b": filesOf(c.tables["a"].Table, partitions, 99, "b")}
 	c.files["b"].idle = time.Minute
 	for _, ref := range released {
-		if ok, _, err := c.tables["a"].Settle(ref, nil, c.now); !ok || err != nil {
+		if ok, _, err := c.tables["a"].SettleMeters(ref, nil, nil, c.now); !ok || err != nil {
 			t.Fatal(ok, err)
 		}
 	}

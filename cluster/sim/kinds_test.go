@@ -140,7 +140,7 @@ func (k *kindClients) settlement(key *kindKey, ref limiter.LeaseRef, units []*en
 		if table == nil {
 			return false
 		}
-		released, settled, err := table.Settle(ref, new(limiter.Cost(cost)), read)
+		released, settled, err := table.SettleMeters(ref, new(limiter.Cost(cost)), nil, read)
 		if err != nil {
 			return false
 		}

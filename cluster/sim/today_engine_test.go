@@ -58,7 +58,7 @@ func (e todayEngine) renew(k key, run, nonce uint64, ttl time.Duration, now inst
 }
 
 func (e todayEngine) release(k key, run, nonce uint64, now instant) decision {
-	ok, _, err := e.Settle(todayRef(k, run, nonce), nil, limiter.Instant(now))
+	ok, _, err := e.SettleMeters(todayRef(k, run, nonce), nil, nil, limiter.Instant(now))
 	return e.decision(k, ok, err)
 }
 
@@ -73,7 +73,7 @@ func (e todayEngine) reserve(k key, run, serial uint64, units int, ttl time.Dura
 func (e todayEngine) settle(k key, run, nonce uint64, cost int, now instant) (v decision, settled bool) {
 	of, real := todayRef(k, run, nonce), limiter.Cost(cost)
 	of.NoSlot = true
-	ok, settled, err := e.Settle(of, &real, limiter.Instant(now))
+	ok, settled, err := e.SettleMeters(of, &real, nil, limiter.Instant(now))
 	return e.decision(k, ok, err), settled
 }
 

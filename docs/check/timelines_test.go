@@ -202,7 +202,7 @@ func (r *runs) call(text string) string {
 		return seconds(left)
 	}
 	if m := releaseCall.FindStringSubmatch(text); m != nil {
-		if released, _, err := r.table.Settle(r.leases[m[1]], nil, r.now); released && err == nil {
+		if released, _, err := r.table.SettleMeters(r.leases[m[1]], nil, nil, r.now); released && err == nil {
 			return "released"
 		}
 		return "not released"

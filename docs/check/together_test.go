@@ -75,7 +75,7 @@ func (r *runs) reserve(cost limiter.Cost, name string) string {
 
 func (r *runs) settle(name string, cost *limiter.Cost) string {
 	r.t.Helper()
-	released, settled, err := r.table.Settle(r.leases[name], cost, r.now)
+	released, settled, err := r.table.SettleMeters(r.leases[name], cost, nil, r.now)
 	switch {
 	case err != nil:
 		r.t.Fatal(err)
