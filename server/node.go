@@ -376,13 +376,11 @@ func (n *Node) serveHTTP(c *Config) {
 // runs until endAdmin. n.cluster, n.adminLis and n.rpc must be set. hasher must be the one that n.decider uses. The server's
 // error goes to Failed.
 func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher) {
-	queries := n.cluster.Operator()
 	n.admin = admin.NewServer(admin.Config{
-		Node: c.Cluster.Name, Partitions: c.partitions, Cluster: queries, Hasher: hasher, Policy: c.Policy, Log: c.Log,
+		Node: c.Cluster.Name, Partitions: c.partitions, Cluster: n.cluster.Operator(), Hasher: hasher, Policy: c.Policy, Log: c.Log,
 		Metrics: n.metrics.Handler(c.Cluster.Version), Page: n.page(ctx, c.MaxKeys), NotReady: n.notReady, Health: n.rpc.Health(),
-		Forget: queries.Forget, Guard: n.guards.admin, Replicas: c.Ratelimit != nil, Lookups: n.lookups,
-		ReadUsage: queries.Usage, Usage: queries, AwaitedDisks: queries.AwaitedDisks, AcceptCounts: queries.AcceptCounts,
-		AdmitRelease: n.cluster.AdmitRelease, Register: (&adminUsage{decider: n.decider}).register,
+		Guard: n.guards.admin, Replicas: c.Ratelimit != nil, Lookups: n.lookups,
+		Admit: n.cluster.AdmitRelease, Register: (&adminUsage{decider: n.decider}).register,
 	})
 	n.workers.Go(func() { n.reportFailure(n.admin.Serve(n.adminLis)) })
 	public := "localhost:0" // without credentials, the page is only for this machine

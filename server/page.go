@@ -12,10 +12,10 @@ import (
 // page returns the data of this node for the status page. It starts a goroutine that samples the node's counters until ctx ends,
 // from which the page computes rates. maxKeys is the capacity of the table, which the page only shows. The node must have a
 // cluster.
-func (n *Node) page(ctx context.Context, maxKeys int) *statusz.Node {
+func (n *Node) page(ctx context.Context, maxKeys int) statusz.Node {
 	rates := new(statusz.Rates)
 	n.workers.Go(func() { n.sample(ctx, rates) })
-	return &statusz.Node{
+	return statusz.Node{
 		Self: func() statusz.Self {
 			taken, used := n.table.Memory()
 			return statusz.Self{

@@ -12,22 +12,15 @@ import (
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
-// countsService implements CountsAdminService.
-type countsService struct {
-	adminv1.UnimplementedCountsAdminServiceServer
-	admin  *service
-	accept func(ctx context.Context) error
-}
-
 // AcceptCounts has all members accept their counts.
-func (c *countsService) AcceptCounts(ctx context.Context, _ *adminv1.AcceptCountsRequest) (*adminv1.AcceptCountsResponse, error) {
+func (s *service) AcceptCounts(ctx context.Context, _ *adminv1.AcceptCountsRequest) (*adminv1.AcceptCountsResponse, error) {
 	step, cancel := stepContext(ctx)
 	defer cancel()
-	switch err := c.accept(step); {
+	switch err := s.Cluster.AcceptCounts(step); {
 	case errors.Is(err, peer.ErrCannotAccept):
 		return nil, rpcerror.New(codes.FailedPrecondition, contract.Conflict, err.Error())
 	case err != nil:
 		return nil, rpcerror.Unavailable(err.Error() + ". Check sluice status, and then try again")
 	}
-	return &adminv1.AcceptCountsResponse{Partitions: uint32(c.admin.partitions)}, nil
+	return &adminv1.AcceptCountsResponse{Partitions: uint32(s.Partitions)}, nil
 }

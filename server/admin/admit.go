@@ -12,15 +12,9 @@ import (
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
-// upgradeService implements UpgradeAdminService.
-type upgradeService struct {
-	adminv1.UnimplementedUpgradeAdminServiceServer
-	admit func(release string, cancel bool) error
-}
-
 // AdmitRelease lets nodes of the previous release join the cluster again.
-func (u *upgradeService) AdmitRelease(_ context.Context, req *adminv1.AdmitReleaseRequest) (*adminv1.AdmitReleaseResponse, error) {
-	switch err := u.admit(req.GetRelease(), req.GetCancel()); {
+func (s *service) AdmitRelease(_ context.Context, req *adminv1.AdmitReleaseRequest) (*adminv1.AdmitReleaseResponse, error) {
+	switch err := s.Admit(req.GetRelease(), req.GetCancel()); {
 	case errors.Is(err, peer.ErrOtherRelease):
 		return nil, rpcerror.New(codes.InvalidArgument, contract.InvalidRequest, "the release "+err.Error())
 	case err != nil:

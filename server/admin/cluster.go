@@ -40,4 +40,19 @@ type Cluster interface {
 
 	// Reset deletes the units that the holder of k has counted for it, and reports whether there were any. Leases stay.
 	Reset(ctx context.Context, k limiter.Key) (found bool, err error)
+
+	// Forget makes the member of the name at forget a former member. known reports whether that member has ever heard of
+	// the name.
+	Forget(ctx context.Context, at, former string) (known bool, err error)
+
+	// AwaitedDisks returns the nodes whose disks the cluster is waiting for.
+	AwaitedDisks(ctx context.Context) []string
+
+	// AcceptCounts has all members accept their counts as correct.
+	AcceptCounts(ctx context.Context) error
+
+	// These read and replace the counts of calendar windows at their holders: see operator.Operator.
+	Usage(ctx context.Context, queries []limiter.UsageQuery) []peer.Result[limiter.KeyUsage]
+	CanSetUsage(ctx context.Context) error
+	SetUsage(ctx context.Context, updates []limiter.UsageUpdate) []peer.Result[limiter.UsageChange]
 }

@@ -15,7 +15,7 @@ import (
 
 // readCount returns the usage of a further count of the subject, whose tier is known.
 func (in *inspection) readCount(ctx context.Context, key limiter.Key, tier *limiter.Tier) (*adminv1.InspectResponse, error) {
-	st, err := in.cluster.Inspect(ctx, key, tier)
+	st, err := in.Cluster.Inspect(ctx, key, tier)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func describeTier(resp *adminv1.InspectResponse, tier *limiter.Tier) {
 // ignores errors.
 func (s *service) hasUsage(ctx context.Context, n *names, key limiter.Key) bool {
 	isFound := func(record limiter.Key) bool {
-		st, _ := s.cluster.Inspect(ctx, record, nil)
+		st, _ := s.Cluster.Inspect(ctx, record, nil)
 		return st.Found
 	}
 	return isFound(key) || slices.ContainsFunc(n.policy.Meters(), func(name string) bool { return isFound(key.Meter(name)) })

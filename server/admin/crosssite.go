@@ -6,12 +6,7 @@ import "net/http"
 // cached login or a client certificate. It can't read the responses. So links to the status page work,
 // and only the requests that make the node do something are rejected.
 
-// rejectCrossSiteForms rejects a POST that a page on another site has sent.
-func rejectCrossSiteForms(next http.Handler) http.Handler {
-	return http.NewCrossOriginProtection().Handler(next)
-}
-
-// rejectCrossSite rejects a GET too. It is for profiles, which slow the node down.
+// rejectCrossSite rejects even a GET from another site. It is for profiles, which slow the node down.
 func rejectCrossSite(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if site := r.Header.Get("Sec-Fetch-Site"); site == "cross-site" || site == "same-site" {

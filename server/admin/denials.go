@@ -24,7 +24,7 @@ func (in *inspection) addRecentDenials(ctx context.Context) {
 	}
 	listCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
-	lists, _ := in.cluster.Limited(listCtx, peer.Denials, limitedOfNode)
+	lists, _ := in.Cluster.Limited(listCtx, peer.Denials, limitedOfNode)
 	denied := sumCounts(lists)
 	var cached map[lookup.Hash]*cachedAnswer
 	if in.subject.organization != "" {
@@ -70,7 +70,7 @@ func (in *inspection) ownerOfKeys(k peer.LimitedKey) adminv1.Owner {
 	switch {
 	case k.ID == in.subject.key.ID:
 		return adminv1.Owner_OWNER_KEY
-	case o != nil && k.ID == in.hasher.Organization(o.Name).ID:
+	case o != nil && k.ID == in.Hasher.Organization(o.Name).ID:
 		return adminv1.Owner_OWNER_ORGANIZATION
 	case isDerived && k.ID == unverified.ID:
 		return adminv1.Owner_OWNER_UNVERIFIED_KEY

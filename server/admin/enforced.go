@@ -100,10 +100,7 @@ func (s *service) enforcementOf(ctx context.Context, n *names, of subject) *enfo
 func (n *names) changeTime() time.Duration { return n.policy.KeyLookup().TTL + changeMargin }
 
 func (s *service) feedWorks() bool {
-	if s.lookups == nil {
-		return false
-	}
-	status := s.lookups.Status()
+	status := s.Lookups.Status()
 	return status != nil && status.Feed != nil && status.Feed.Failure == "" && status.Feed.Lag <= changeMargin
 }
 

@@ -17,7 +17,7 @@ func (s *service) clusterError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		why = "the node did not respond in time"
 	}
-	if state := s.notReady(); state != "" {
+	if state := s.NotReady(); state != "" {
 		why += ". The node that you called reports: " + state
 	}
 	return rpcerror.Unavailable(why)

@@ -232,7 +232,7 @@ func (s *service) findByNode(ctx context.Context, q peer.Query) (byNode map[stri
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	byNode, errs := s.cluster.Find(ctx, q)
+	byNode, errs := s.Cluster.Find(ctx, q)
 	return byNode, reasons(errs)
 }
 

@@ -17,10 +17,6 @@ import (
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
-// A Forgetter makes the member of the name at forget a former member, and blocks until it has or ctx ends. known reports whether that
-// member has ever heard of the name.
-type Forgetter func(ctx context.Context, at, former string) (known bool, err error)
-
 // Forget makes all members forget a former one. The response names those that have not. It blocks while it asks the members. It
 // fails if the name is empty, is still a member's, or is known to no member.
 func (s *service) Forget(ctx context.Context, req *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) {
@@ -49,12 +45,9 @@ func (s *service) Forget(ctx context.Context, req *adminv1.ForgetRequest) (*admi
 // missingDisks returns the nodes whose disks the cluster is waiting for. After a restart of all nodes,
 // no member lists them as former members.
 func (s *service) missingDisks(ctx context.Context) []string {
-	if s.awaitedDisks == nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
-	return s.awaitedDisks(ctx)
+	return s.Cluster.AwaitedDisks(ctx)
 }
 
 // forgetAt asks each of members, all at once, to forget the former member name. It reports whether any
@@ -65,7 +58,7 @@ func (s *service) forgetAt(ctx context.Context, members []member, name string) (
 	knows, errs := make([]bool, len(members)), make([]error, len(members))
 	var all sync.WaitGroup
 	for i := range members {
-		all.Go(func() { knows[i], errs[i] = s.forget(ctx, members[i].Name, name) })
+		all.Go(func() { knows[i], errs[i] = s.Cluster.Forget(ctx, members[i].Name, name) })
 	}
 	all.Wait()
 	for i, m := range members {

@@ -51,10 +51,8 @@ func limitBodyTime(next http.Handler) http.Handler {
 func (s *Server) pages(c *Config, g guard) http.Handler {
 	mux := &s.mux
 	probes.Pages{Metrics: c.Metrics, NotReady: c.NotReady, Guard: c.Guard, Refuse: autherror.Write}.Handle(mux)
-	if c.Page != nil {
-		mux.Handle(statusz.Path, g.page(statusz.New(guarded{s.service, g}, *c.Page, c.Log)))
-		mux.Handle("GET /{$}", http.RedirectHandler(statusz.Path, http.StatusFound))
-	}
+	mux.Handle(statusz.Path, g.page(statusz.New(guarded{s.service, g}, c.Page, c.Log)))
+	mux.Handle("GET /{$}", http.RedirectHandler(statusz.Path, http.StatusFound))
 	for pattern, profile := range map[string]http.HandlerFunc{
 		"GET /debug/pprof/":        untilRevoked(pprof.Index),
 		"GET /debug/pprof/cmdline": pprof.Cmdline,
@@ -65,5 +63,5 @@ func (s *Server) pages(c *Config, g guard) http.Handler {
 	} {
 		mux.Handle(pattern, rejectCrossSite(profile))
 	}
-	return rejectCrossSiteForms(mux)
+	return http.NewCrossOriginProtection().Handler(mux) // rejects a POST that a page on another site has sent
 }

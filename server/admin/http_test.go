@@ -113,6 +113,7 @@ func TestRequestWithoutBodyHasNoDeadline(t *testing.T) {
 func inMemory(t *testing.T, tokens string) net.Conn {
 	t.Helper()
 	c := admin.Config{Node: "b", Partitions: partitions, Cluster: &fakeCluster{}, Policy: tiers(t), Log: slog.New(slog.DiscardHandler)}
+	c.NotReady = alwaysReady
 	c.Metrics = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-r.Context().Done():

@@ -76,13 +76,13 @@ func (in *inspection) read(ctx context.Context) (err error) {
 		describeTier(in.resp, resolved.Tier)
 		return nil
 	}
-	st, err := in.cluster.Inspect(ctx, counted, resolved.Tier)
+	st, err := in.Cluster.Inspect(ctx, counted, resolved.Tier)
 	if err != nil {
 		return err
 	}
 	if likely := in.names.tierKeeping(st, resolved.Tier); resolved.assumed && !in.subject.lookedUp && likely != resolved.Tier {
 		resolved.Tier = likely
-		if st, err = in.cluster.Inspect(ctx, counted, likely); err != nil { // the exactness depends on the tier
+		if st, err = in.Cluster.Inspect(ctx, counted, likely); err != nil { // the exactness depends on the tier
 			return err
 		}
 	}
@@ -100,7 +100,7 @@ func (in *inspection) addOrganizationUsage(ctx context.Context) {
 	if o == nil || o.Tier == nil || in.standing.OrganizationOnly || in.subject.organization != "" {
 		return
 	}
-	if usage, err := in.readCount(ctx, in.hasher.Organization(o.Name), o.Tier); err == nil {
+	if usage, err := in.readCount(ctx, in.Hasher.Organization(o.Name), o.Tier); err == nil {
 		usage.Organization, usage.Name, usage.Status = o.Name, o.DisplayName, keyStatus(o.Status)
 		in.resp.MemberOfUsage = usage
 	}

@@ -22,7 +22,7 @@ func (s *service) keyOf(raw, tier string) (limiter.Key, error) {
 	if len(raw) > limiter.MaxKeyLen {
 		return limiter.Key{}, field("key").OutOfRange("has %d bytes, must have 1 to %d", len(raw), limiter.MaxKeyLen)
 	}
-	return policy.KeyOf(&s.hasher, raw, tier), nil
+	return policy.KeyOf(&s.Hasher, raw, tier), nil
 }
 
 // A keyRequest names one key or organization, in one of three ways.

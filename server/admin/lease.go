@@ -34,7 +34,7 @@ func (s *service) ListLeases(ctx context.Context, req *adminv1.ListLeasesRequest
 		}
 		of = new(names.countedKey(key, s.keyStanding(ctx, names, key).Resolution))
 	}
-	leases, more, err := s.cluster.Leases(ctx, of, limit)
+	leases, more, err := s.Cluster.Leases(ctx, of, limit)
 	if err != nil {
 		return nil, s.clusterError(err)
 	}

@@ -53,10 +53,10 @@ func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedReque
 	var both sync.WaitGroup
 	if by == peer.Denials {
 		both.Go(func() {
-			wouldDeny.answers, wouldDeny.errs = s.cluster.Limited(gatherCtx, peer.WouldDeny, limitedOfNode)
+			wouldDeny.answers, wouldDeny.errs = s.Cluster.Limited(gatherCtx, peer.WouldDeny, limitedOfNode)
 		})
 	}
-	answers, errs := s.cluster.Limited(gatherCtx, by, limitedOfNode)
+	answers, errs := s.Cluster.Limited(gatherCtx, by, limitedOfNode)
 	both.Wait()
 	resp := &adminv1.ListLimitedResponse{By: req.GetBy(), Unanswered: reasons(errs)}
 	for _, of := range answers {
@@ -139,7 +139,7 @@ func (s *service) rankByUse(ctx context.Context, n *names, keys []ranked, resp *
 		}
 		starts[i+1] = len(checks)
 	}
-	all := s.cluster.Peek(ctx, checks, timeoutFor(ctx))
+	all := s.Cluster.Peek(ctx, checks, timeoutFor(ctx))
 	for i, k := range keys {
 		switch windows := all[starts[i]:starts[i+1]]; {
 		case len(windows) == 0:

@@ -274,8 +274,6 @@ var (
 func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, error) {
 	hash := of.sha256
 	switch {
-	case s.lookups == nil:
-		return nil, errors.New("this node can't call your application")
 	case of.cached != nil:
 		hash = of.cached.hash
 	case of.organization != "":
@@ -283,7 +281,7 @@ func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
-	reports, err := s.lookups.Ask(ctx, hash)
+	reports, err := s.Lookups.Ask(ctx, hash)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the lookup failed: %w", err)

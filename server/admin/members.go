@@ -39,12 +39,12 @@ func (s *service) Members(ctx context.Context, _ *adminv1.MembersRequest) (*admi
 	if err != nil {
 		return nil, err
 	}
-	resp := &adminv1.MembersResponse{AnsweredBy: s.node, Partitions: clampUint32(s.partitions), Agree: agree(members)}
+	resp := &adminv1.MembersResponse{AnsweredBy: s.Node, Partitions: clampUint32(s.Partitions), Agree: agree(members)}
 	for _, m := range members {
 		resp.Members = append(resp.Members, m.toProto())
 	}
 	resp.Former, resp.QuotasPossible = formerMembers(members), s.names.Load().policy.QuotasPossible()
-	if s.replicas {
+	if s.Replicas {
 		resp.Former = withoutReplaced(resp.Former, members)
 	}
 	return resp, nil
@@ -56,7 +56,7 @@ func (s *service) members(ctx context.Context) ([]member, error) {
 	gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
 	var members []member
-	for st, err := range s.cluster.Members(gatherCtx) {
+	for st, err := range s.Cluster.Members(gatherCtx) {
 		members = append(members, member{st, err})
 	}
 	if err := ctx.Err(); err != nil {

@@ -52,7 +52,7 @@ func (s *service) inspectMeters(ctx context.Context, meters []string, key limite
 		if resp.GetExactness() == adminv1.Exactness_EXACTNESS_UNSPECIFIED {
 			asked = nil // the holder makes no decisions: don't wait for it again with each meter
 		}
-		st, err := s.cluster.Inspect(ctx, of.Key, asked)
+		st, err := s.Cluster.Inspect(ctx, of.Key, asked)
 		if err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (s *service) inspectMeters(ctx context.Context, meters []string, key limite
 // holder for the sums, which blocks; truncated is true only if that fails.
 func (s *service) fullWindows(ctx context.Context, of limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, truncated bool, err error) {
 	if truncated = len(st.State.History) >= limiter.MaxInspected; truncated {
-		for _, w := range s.cluster.Peek(ctx, []limiter.KeyCheck{of}, timeoutFor(ctx))[0] {
+		for _, w := range s.Cluster.Peek(ctx, []limiter.KeyCheck{of}, timeoutFor(ctx))[0] {
 			windows = append(windows, windowProto(w))
 		}
 		if len(windows) > 0 {

@@ -21,7 +21,7 @@ import (
 
 // withPage enables the status page, of a cluster with a single partition held by c.
 func withPage(c *admin.Config) {
-	c.Page = &statusz.Node{
+	c.Page = statusz.Node{
 		Self:      func() statusz.Self { return statusz.Self{Name: "b"} },
 		Placement: func() (owners, holders []string) { return []string{"c"}, []string{"c"} },
 		Rates:     new(statusz.Rates),

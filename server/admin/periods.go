@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -14,9 +13,6 @@ import (
 
 // Counts outlast a restart, but the lookup cache doesn't. Until a quiet customer's next request, nobody
 // knows its tier and billing day. This file shows such a customer's usage.
-
-// A UsageReader returns a result for each query, and changes nothing.
-type UsageReader func(context.Context, []limiter.UsageQuery) []peer.Result[limiter.KeyUsage]
 
 // A suppliedPlan is what the operator says about an organization. Either field may be zero.
 type suppliedPlan struct {
@@ -69,11 +65,8 @@ func (in *inspection) applySuppliedPlan(ctx context.Context) {
 
 // storedUsage reads the usage of key under tier. Months end on the operator's billing day, or else as stored.
 func (in *inspection) storedUsage(ctx context.Context, key limiter.Key, tier *limiter.Tier) (limiter.KeyUsage, error) {
-	if in.readUsage == nil {
-		return limiter.KeyUsage{}, errors.ErrUnsupported
-	}
 	day := in.supplied.renewsOn
-	result := in.readUsage(ctx, []limiter.UsageQuery{{Key: key, Tier: tier.RenewingOn(max(day, 1)), StoredRenewalDay: day == 0}})[0]
+	result := in.Cluster.Usage(ctx, []limiter.UsageQuery{{Key: key, Tier: tier.RenewingOn(max(day, 1)), StoredRenewalDay: day == 0}})[0]
 	return result.Value, result.Err
 }
 

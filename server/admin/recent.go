@@ -89,8 +89,8 @@ func (s *service) recent(ctx context.Context, prefix string) map[limiter.Identit
 	defer cancel()
 	var requests, denials map[string]peer.LimitedKeys
 	var group sync.WaitGroup
-	group.Go(func() { requests, _ = s.cluster.Limited(ctx, peer.Requests, limitedOfNode) })
-	group.Go(func() { denials, _ = s.cluster.Limited(ctx, peer.Denials, limitedOfNode) })
+	group.Go(func() { requests, _ = s.Cluster.Limited(ctx, peer.Requests, limitedOfNode) })
+	group.Go(func() { denials, _ = s.Cluster.Limited(ctx, peer.Denials, limitedOfNode) })
 	group.Wait()
 
 	latest := make(map[limiter.Identity]peer.LimitedKey)

@@ -84,7 +84,7 @@ func (s *service) logReset(ctx context.Context, resp *adminv1.ResetResponse) {
 	if resp.GetUnverifiedFound() {
 		attrs = append(attrs, slog.Bool("unverified_found", true))
 	}
-	s.log.LogAttrs(ctx, slog.LevelInfo, "an operator reset a key", attrs...)
+	s.Log.LogAttrs(ctx, slog.LevelInfo, "an operator reset a key", attrs...)
 }
 
 // resetOf returns the part of req that names the key: req.Only if that is set, else req. The error says that req names a key
@@ -116,7 +116,7 @@ func (s *service) resetCounts(ctx context.Context, key limiter.Key, counts []str
 		if name != contract.Requests {
 			record = key.Meter(name)
 		}
-		found, err := s.cluster.Reset(ctx, record)
+		found, err := s.Cluster.Reset(ctx, record)
 		if err != nil {
 			return nil, err
 		}

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testkit/memnet"
 	"github.com/overten/sluice/internal/testkit/testlog"
@@ -32,6 +33,8 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const partitions = 7
+
+func alwaysReady() string { return "" }
 
 // tiers returns a policy with two tiers, and with the keys "suspended" and "revoked" in these states. The default tier
 // has two windows.
@@ -54,6 +57,8 @@ keys:
 
 // fakeCluster returns the answers that the test sets, and records the keys it was asked for.
 type fakeCluster struct {
+	admin.Cluster // nil: no test calls its other methods
+
 	members  func(context.Context) []member
 	inspect  func(limiter.Key, *limiter.Tier) (peer.KeyStatus, error)
 	leases   []peer.LeaseStatus
@@ -155,6 +160,7 @@ func serveOn(t *testing.T, network *memnet.Network, cluster admin.Cluster, p *po
 	r := &rig{hasher: limiter.NewHasher(secrets, partitions), log: new(testlog.Log)}
 	config := admin.Config{
 		Node: "b", Partitions: partitions, Cluster: cluster, Hasher: r.hasher, Policy: p,
+		NotReady: alwaysReady, Lookups: lookup.New(lookup.Config{}),
 		Log:     r.log.Logger(slog.LevelDebug),
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "some 1\n") }),
 	}

@@ -37,7 +37,7 @@ const (
 	bodyTime = 10 * time.Second // to read the body of a request that is not gRPC
 )
 
-// Config is the configuration of a Server. All fields up to Log are required.
+// Config is the configuration of a Server. Fields are required unless they say what nil means.
 type Config struct {
 	Node       string // the name of the node that answers
 	Partitions int    // of the cluster
@@ -46,29 +46,22 @@ type Config struct {
 	Policy     *policy.Policy // until SetPolicy replaces it
 	Log        *slog.Logger
 	Metrics    http.Handler            // serves /metrics; nil: there is no such page
-	Page       *statusz.Node           // this node's part of the status page; nil: there is no such page
-	NotReady   func() string           // returns why the node is not ready for calls, "" if it is. nil: always ready
+	Page       statusz.Node            // this node's part of the status page
+	NotReady   func() string           // returns why the node is not ready for calls, "" if it is
 	Health     healthgrpc.HealthServer // follows NotReady; nil: there is no such service
-	Forget     Forgetter               // required
 	Guard      *secure.Guard           // authenticates clients; nil or without credentials: only this machine is served
-	Lookups    *lookup.Cache           // asks the application; nil: only the nodes' cached answers are known
-	Usage      UsageSetter             // nil: there is no UsageAdminService
+	Lookups    *lookup.Cache           // asks the application
 	Replicas   bool                    // nodes are replaced under new names, so one that vanished is missed only until another starts
 
-	ReadUsage UsageReader // nil: Inspect shows no usage for a customer whose tier is not known
-	// AwaitedDisks returns the nodes whose disks the cluster is waiting for, which Forget also accepts. It may be nil.
-	AwaitedDisks func(ctx context.Context) []string
-	// AcceptCounts is the method of operator.Operator. nil: there is no CountsAdminService.
-	AcceptCounts func(ctx context.Context) error
-	// AdmitRelease is the method of cluster.Node. nil: there is no UpgradeAdminService.
-	AdmitRelease func(release string, cancel bool) error
+	// Admit is cluster.Node.AdmitRelease.
+	Admit func(release string, cancel bool) error
+
 	// Register adds further services. It may be nil.
 	Register func(grpc.ServiceRegistrar)
 }
 
 // A Server serves operators on one port: gRPC, with health and reflection, and HTTP. Its methods are safe for concurrent use.
 type Server struct {
-	guard    *secure.Guard // see Config
 	service  *service
 	grpc     *grpc.Server
 	http     *http.Server
@@ -79,27 +72,15 @@ type Server struct {
 
 // NewServer returns a Server. It accepts connections once you call [Server.Serve]. End it with [Server.Shutdown].
 func NewServer(c Config) *Server {
-	s := &Server{guard: c.Guard}
+	s := &Server{service: &service{Config: c}}
 	s.draining, s.drain = context.WithCancel(context.Background())
 	guard := guard{log: c.Log}
 	s.grpc = grpc.NewServer(grpc.MaxRecvMsgSize(maxMessage), grpc.ChainUnaryInterceptor(guard.unary, recheckToken), grpc.StreamInterceptor(s.endStream))
-	s.service = &service{node: c.Node, partitions: c.Partitions, cluster: c.Cluster, hasher: c.Hasher, log: c.Log, forget: c.Forget, replicas: c.Replicas, lookups: c.Lookups}
-	s.service.awaitedDisks = c.AwaitedDisks
-	if s.service.notReady = c.NotReady; c.NotReady == nil {
-		s.service.notReady = func() string { return "" }
-	}
-	s.service.readUsage = c.ReadUsage
 	s.SetPolicy(c.Policy)
 	adminv1.RegisterAdminServiceServer(s.grpc, s.service)
-	if c.Usage != nil {
-		adminv1.RegisterUsageAdminServiceServer(s.grpc, &usageService{admin: s.service, counts: c.Usage})
-	}
-	if c.AcceptCounts != nil {
-		adminv1.RegisterCountsAdminServiceServer(s.grpc, &countsService{admin: s.service, accept: c.AcceptCounts})
-	}
-	if c.AdmitRelease != nil {
-		adminv1.RegisterUpgradeAdminServiceServer(s.grpc, &upgradeService{admit: c.AdmitRelease})
-	}
+	adminv1.RegisterUsageAdminServiceServer(s.grpc, s.service)
+	adminv1.RegisterCountsAdminServiceServer(s.grpc, s.service)
+	adminv1.RegisterUpgradeAdminServiceServer(s.grpc, s.service)
 	if c.Register != nil {
 		c.Register(s.grpc)
 	}
@@ -116,22 +97,20 @@ func NewServer(c Config) *Server {
 	s.http.Protocols.SetHTTP1(true)
 	s.http.Protocols.SetHTTP2(true)
 	s.http.Protocols.SetUnencryptedHTTP2(true)
-	s.protect(c.Page != nil)
+	s.protect()
 	s.http.Handler = httpbody.Handler(limitBodyTime(s.http.Handler))
 	return s
 }
 
 // protect makes the port serve only callers with credentials, or only this machine if it has none.
-func (s *Server) protect(hasPage bool) {
+func (s *Server) protect() {
 	checks := []string{
 		probes.Live, probes.Ready, probes.Healthcheck,
 		healthgrpc.Health_Check_FullMethodName, healthgrpc.Health_List_FullMethodName, healthgrpc.Health_Watch_FullMethodName,
 	}
-	securehttp.Protect(s.http, s.guard, autherror.Write, checks...)
-	securehttp.KeepLocal(s.http, s.guard, autherror.Write, slices.Concat(checks, []string{probes.Metrics})...)
-	if hasPage {
-		securehttp.AllowLogin(s.http, s.guard, statusz.Path, "/")
-	}
+	securehttp.Protect(s.http, s.service.Guard, autherror.Write, checks...)
+	securehttp.KeepLocal(s.http, s.service.Guard, autherror.Write, slices.Concat(checks, []string{probes.Metrics})...)
+	securehttp.AllowLogin(s.http, s.service.Guard, statusz.Path, "/")
 }
 
 // Services returns the gRPC services that the port serves.
@@ -142,12 +121,12 @@ func (s *Server) Patterns() []string { return s.mux.Patterns }
 
 // SetPolicy replaces the policy by which later requests resolve tiers.
 func (s *Server) SetPolicy(p *policy.Policy) {
-	s.service.names.Store(&names{p, s.service.hasher, nameindex.Organizations(p, s.service.hasher)})
+	s.service.names.Store(&names{p, s.service.Hasher, nameindex.Organizations(p, s.service.Hasher)})
 }
 
 // Serve accepts connections on lis until Shutdown is called, and then returns nil. It closes lis.
 func (s *Server) Serve(lis net.Listener) error {
-	return securehttp.Serve(s.http, s.guard, httpbody.Listen(lis))
+	return securehttp.Serve(s.http, s.service.Guard, httpbody.Listen(lis))
 }
 
 // endStream is a gRPC interceptor that ends a stream when its token is removed or the server shuts down. A tool that keeps
@@ -178,20 +157,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// service implements AdminService. The files of this package are named for its methods.
+// service implements the services of the admin API. The files of this package are named for its methods.
 type service struct {
 	adminv1.UnimplementedAdminServiceServer
-	node       string
-	partitions int
-	cluster    Cluster
-	hasher     limiter.Hasher
-	names      atomic.Pointer[names] // with the policy
-	log        *slog.Logger
-	notReady   func() string // see Config
-	forget     Forgetter     // see Config
-	replicas   bool          // see Config
-	lookups    *lookup.Cache // see Config
-	readUsage  UsageReader   // see Config
-
-	awaitedDisks func(ctx context.Context) []string // see Config
+	adminv1.UnimplementedUsageAdminServiceServer
+	adminv1.UnimplementedCountsAdminServiceServer
+	adminv1.UnimplementedUpgradeAdminServiceServer
+	Config
+	names atomic.Pointer[names] // with the current policy
 }

@@ -16,14 +16,6 @@ import (
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
-// A UsageSetter reads and replaces the counts of calendar windows at their holders. Its methods are
-// those of operator.Operator.
-type UsageSetter interface {
-	Usage(ctx context.Context, queries []limiter.UsageQuery) []peer.Result[limiter.KeyUsage]
-	CanSetUsage(ctx context.Context) error
-	SetUsage(ctx context.Context, updates []limiter.UsageUpdate) []peer.Result[limiter.UsageChange]
-}
-
 // longestStep limits each step of a call that has no deadline. With a deadline, a step gets a share of
 // the time that is left, so that the caller still learns which counts are set.
 const longestStep = 10 * time.Second
@@ -32,24 +24,17 @@ func stepContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, timeoutUpTo(ctx, longestStep))
 }
 
-// usageService implements UsageAdminService.
-type usageService struct {
-	adminv1.UnimplementedUsageAdminServiceServer
-	admin  *service
-	counts UsageSetter
-}
-
 // SetUsage sets each valid count, and logs the change.
-func (u *usageService) SetUsage(ctx context.Context, req *adminv1.SetUsageRequest) (*adminv1.SetUsageResponse, error) {
+func (s *service) SetUsage(ctx context.Context, req *adminv1.SetUsageRequest) (*adminv1.SetUsageResponse, error) {
 	if n := len(req.GetCounts()); n < 1 || n > peer.MaxUsageItems {
 		return nil, field("counts").OutOfRange("has %d entries, must have 1 to %d", n, peer.MaxUsageItems)
 	}
 	step, cancel := stepContext(ctx)
 	defer cancel()
-	if err := u.counts.CanSetUsage(step); err != nil {
-		return nil, u.usageError(err)
+	if err := s.Cluster.CanSetUsage(step); err != nil {
+		return nil, s.usageError(err)
 	}
-	b := newUsageBatch(u, req.GetCounts())
+	b := newUsageBatch(s, req.GetCounts())
 	b.findPlans(ctx)
 	b.set(ctx, req.GetValidateOnly())
 	resp := &adminv1.SetUsageResponse{Results: make([]*adminv1.SetUsageResult, len(b.items))}
@@ -59,15 +44,15 @@ func (u *usageService) SetUsage(ctx context.Context, req *adminv1.SetUsageReques
 	return resp, nil
 }
 
-// usageError returns the gRPC error for an error of a UsageSetter.
-func (u *usageService) usageError(err error) error {
+// usageError returns the gRPC error for an error of the cluster in reading or setting usage.
+func (s *service) usageError(err error) error {
 	switch {
 	case errors.Is(err, peer.ErrAwaitsDisk):
 		return rpcerror.New(codes.FailedPrecondition, contract.Conflict, err.Error())
 	case errors.Is(err, limiter.ErrTableFull):
 		return rpcerror.New(codes.ResourceExhausted, contract.ServiceUnavailable, err.Error()+": raise --max-keys on the nodes, or add nodes")
 	}
-	return u.admin.clusterError(err)
+	return s.clusterError(err)
 }
 
 // set sets and logs the valid counts. With dryRun it only finds out what that would change.
@@ -85,13 +70,13 @@ func (b *usageBatch) set(ctx context.Context, dryRun bool) {
 	}
 	ctx, cancel := stepContext(ctx)
 	defer cancel()
-	for i, r := range b.counts.SetUsage(ctx, updates) {
+	for i, r := range b.Cluster.SetUsage(ctx, updates) {
 		if r.Err != nil {
 			items[i].err = b.usageError(r.Err)
 			continue
 		}
 		if items[i].change = r.Value; !dryRun {
-			b.admin.log.LogAttrs(ctx, slog.LevelInfo, "an operator set a count", items[i].logAttrs()...)
+			b.Log.LogAttrs(ctx, slog.LevelInfo, "an operator set a count", items[i].logAttrs()...)
 		}
 	}
 }

@@ -22,7 +22,7 @@ import (
 
 // A usageBatch is one SetUsage call.
 type usageBatch struct {
-	*usageService
+	*service
 	names *names
 	items []*usageItem
 }
@@ -42,8 +42,8 @@ type usageItem struct {
 	change    limiter.UsageChange
 }
 
-func newUsageBatch(u *usageService, counts []*adminv1.UsageCount) *usageBatch {
-	b := &usageBatch{usageService: u, names: u.admin.names.Load(), items: make([]*usageItem, len(counts))}
+func newUsageBatch(s *service, counts []*adminv1.UsageCount) *usageBatch {
+	b := &usageBatch{service: s, names: s.names.Load(), items: make([]*usageItem, len(counts))}
 	for i, count := range counts {
 		item := &usageItem{UsageCount: count, meter: cmp.Or(count.GetMeter(), contract.Requests), per: health.Period(0, count.GetCalendar())}
 		item.givenTier, _ = b.names.policy.Tier(count.GetTier())
@@ -176,12 +176,12 @@ func (b *usageBatch) planOrganizations(ctx context.Context, items []*usageItem) 
 
 // cachedOrganizations is Cache.Organizations with a gRPC error.
 func (b *usageBatch) cachedOrganizations(ctx context.Context, ids []string, agrees func(int, *policy.Organization) bool) ([]lookup.Answer, error) {
-	if b.admin.lookups == nil || len(ids) == 0 {
+	if len(ids) == 0 {
 		return make([]lookup.Answer, len(ids)), nil
 	}
 	ctx, cancel := stepContext(ctx)
 	defer cancel()
-	answers, err := b.admin.lookups.Organizations(ctx, b.names.policy, ids, agrees)
+	answers, err := b.Lookups.Organizations(ctx, b.names.policy, ids, agrees)
 	if err != nil {
 		return answers, rpcerror.Unavailable(err.Error() + ": try again in a few seconds")
 	}
@@ -194,7 +194,7 @@ func (b *usageBatch) isKey(text string) bool {
 	if !r.LookUp {
 		return r.Known
 	}
-	return b.hasKeyPrefixes() || b.admin.lookups != nil && b.admin.lookups.Peek(r.SHA256).Answered
+	return b.hasKeyPrefixes() || b.Lookups.Peek(r.SHA256).Answered
 }
 
 // hasKeyPrefixes reports whether the policy says how the customers' keys begin.

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"slices"
 	"sync"
 
@@ -31,13 +30,13 @@ func (b *usageBatch) identify(ctx context.Context, item *usageItem) (err error) 
 	case item.GetKey() != "":
 		r, _ := n.policy.Resolve(item.GetKey(), "") // an error is about the tier of a key that isn't listed
 		item.of = subject{sha256: r.SHA256, name: n.policy.KeyName(r.SHA256), lookedUp: r.LookUp}
-		item.of.key, err = b.admin.keyOf(item.GetKey(), "")
+		item.of.key, err = b.keyOf(item.GetKey(), "")
 	case isWhole && n.policy.Listed(hash).Known:
 		item.of, err = b.listedKey(ctx, hash)
 	case isWhole && n.looksUp():
 		item.of = subject{sha256: hash, lookedUp: true}
 	default:
-		item.of, err = b.admin.subjectOf(ctx, n, item)
+		item.of, err = b.subjectOf(ctx, n, item)
 	}
 	if listed := n.policy.Listed(item.of.sha256); err == nil && listed.Known {
 		return item.useKeyPlan(listed, adminv1.TierSource_TIER_SOURCE_POLICY)
@@ -60,7 +59,7 @@ func (b *usageBatch) listedKey(ctx context.Context, hash lookup.Hash) (subject, 
 	if b.names.hasCounts(of) {
 		return of, nil
 	}
-	found, unanswered := b.admin.find(ctx, b.names, peer.Query{Prefix: of.digits()})
+	found, unanswered := b.find(ctx, b.names, peer.Query{Prefix: of.digits()})
 	for _, known := range found {
 		return known, nil
 	}
@@ -112,10 +111,7 @@ func (b *usageBatch) planLookedUpKeys(ctx context.Context, items []*usageItem) {
 
 // lookUp sends one request to the application. Unless that fails, each item gets a tier or an error.
 func (b *usageBatch) lookUp(ctx context.Context, items []*usageItem) error {
-	if b.admin.lookups == nil {
-		return errors.New("this node can't call your application")
-	}
-	reports, err := b.admin.lookups.Ask(ctx, hashesOf(items)...)
+	reports, err := b.Lookups.Ask(ctx, hashesOf(items)...)
 	if err != nil {
 		return err
 	}
@@ -148,7 +144,7 @@ func (b *usageBatch) findIdentities(ctx context.Context, items []*usageItem) {
 	if len(items) == 0 {
 		return
 	}
-	byNode, unanswered := b.admin.findByNode(ctx, peer.Query{Hashes: hashesOf(items)})
+	byNode, unanswered := b.findByNode(ctx, peer.Query{Hashes: hashesOf(items)})
 	keys := make(map[lookup.Hash]limiter.Key)
 	for _, found := range byNode {
 		for _, k := range found {
@@ -168,11 +164,11 @@ func (b *usageBatch) findIdentities(ctx context.Context, items []*usageItem) {
 // its own tier.
 func (b *usageBatch) planOtherKeys(ctx context.Context) {
 	b.rejectMistakenKeys(ctx, b.valid(func(item *usageItem) bool { return item.tier == nil && item.GetKey() != "" }))
-	recent := sync.OnceValue(func() map[limiter.Identity]peer.LimitedKey { return b.admin.recent(ctx, "") })
+	recent := sync.OnceValue(func() map[limiter.Identity]peer.LimitedKey { return b.recent(ctx, "") })
 	oneByOne(ctx, b.valid(func(item *usageItem) bool { return item.tier == nil }), func(ctx context.Context, item *usageItem) error {
 		last := sync.OnceValue(func() (r policy.Resolution) {
 			if _, ok := recent()[item.of.key.ID]; ok {
-				r = b.admin.lastUseOf(ctx, b.names, item.of.key.ID)()
+				r = b.lastUseOf(ctx, b.names, item.of.key.ID)()
 			}
 			return r
 		})
@@ -221,9 +217,9 @@ func (b *usageBatch) assumeTier(ctx context.Context, item *usageItem, defaultTie
 	if item.per == 0 && slices.ContainsFunc(tiers, monthly) && slices.ContainsFunc(tiers, onlyDaily) {
 		return nil, field("tier").Invalid("is required, because the key is neither listed nor looked up, and some tiers have a monthly quota and others a daily one")
 	}
-	stored, err := b.admin.cluster.Inspect(ctx, item.of.key, defaultTier)
+	stored, err := b.Cluster.Inspect(ctx, item.of.key, defaultTier)
 	if err != nil {
-		return nil, b.admin.clusterError(err)
+		return nil, b.clusterError(err)
 	}
 	return b.names.tierKeeping(stored, defaultTier), nil
 }

@@ -26,7 +26,7 @@ func (b *usageBatch) rejectMistakenKeys(ctx context.Context, items []*usageItem)
 		if hash, ok := wholeHash(item.GetKey()); ok && b.names.policy.Listed(hash).Known {
 			mistakes[i] = errIsHash
 		} else if i < searchedKeys && mistakes[i] == nil {
-			mistakes[i] = cmp.Or(b.admin.mistaken(ctx, b.names, item.of, item), b.hashAsKey(ctx, item))
+			mistakes[i] = cmp.Or(b.mistaken(ctx, b.names, item.of, item), b.hashAsKey(ctx, item))
 		}
 	}
 	// As for a reset, a key that has counts of its own is meant as a key.
@@ -58,12 +58,12 @@ func (b *usageBatch) organizationsAsKeys(ctx context.Context, items []*usageItem
 // hashAsKey returns errIsHash if the application has a key whose SHA-256 is the item's key.
 func (b *usageBatch) hashAsKey(ctx context.Context, item *usageItem) error {
 	hash, ok := wholeHash(item.GetKey())
-	if !ok || !b.names.looksUp() || b.admin.lookups == nil {
+	if !ok || !b.names.looksUp() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
-	if reports, err := b.admin.lookups.Ask(ctx, hash); err == nil && reports[0].Status != policy.Unknown {
+	if reports, err := b.Lookups.Ask(ctx, hash); err == nil && reports[0].Status != policy.Unknown {
 		return errIsHash
 	}
 	return nil
@@ -82,7 +82,7 @@ func (b *usageBatch) haveCounts(ctx context.Context, items []*usageItem, keyOf f
 	}
 	ctx, cancel := stepContext(ctx)
 	defer cancel()
-	for i, r := range b.counts.Usage(ctx, queries) {
+	for i, r := range b.Cluster.Usage(ctx, queries) {
 		if r.Err != nil {
 			items[i].err = b.usageError(r.Err)
 		}

@@ -16,7 +16,7 @@ func (s *service) warmUp(ctx context.Context, key limiter.Key, tier *limiter.Tie
 			checks = append(checks, limiter.KeyCheck{Key: key.Meter(m.GetName()), Tier: of})
 		}
 	}
-	for _, windows := range s.cluster.Peek(ctx, checks, timeoutFor(ctx)) {
+	for _, windows := range s.Cluster.Peek(ctx, checks, timeoutFor(ctx)) {
 		for _, w := range windows {
 			longest = max(longest, w.WarmUp)
 		}

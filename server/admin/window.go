@@ -47,7 +47,7 @@ var errWindowsUnread = errors.New("the windows can't be read. Either no node can
 func (s *service) windowsOf(ctx context.Context, check limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, err error) {
 	var peeked []limiter.WindowState
 	if hasCalendarWindow(check.Tier) || !check.Tier.Kind().IsSliding() {
-		peeked = s.cluster.Peek(ctx, []limiter.KeyCheck{check}, timeoutFor(ctx))[0]
+		peeked = s.Cluster.Peek(ctx, []limiter.KeyCheck{check}, timeoutFor(ctx))[0]
 	}
 	history := historyOf(st)
 	for _, w := range check.Tier.Windows() {

@@ -37,7 +37,7 @@ func TestForget(t *testing.T) {
 	} {
 		o := clitest.ThreeNodes()
 		o.Nodes[0].Former = []peer.Former{{Name: "node-d"}} // of node-c
-		o.Forget = func(_ context.Context, at, former string) (bool, error) { return former == "earlier", c.errs[at] }
+		o.OnForget = func(at, former string) (bool, error) { return former == "earlier", c.errs[at] }
 		code, out, stderr := command(t, "", append([]string{"forget", "--admin", o.Serve(t)}, c.args...)...)
 		if code != c.code || !strings.Contains(out+stderr, c.want) || strings.Contains(out+stderr, clitest.Key) {
 			t.Errorf("%s: exit code %d: %s%s\nwant %d with %q", name, code, out, stderr, c.code, c.want)

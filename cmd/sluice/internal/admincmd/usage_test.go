@@ -16,6 +16,7 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
+	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testkit/memnet"
 	"github.com/overten/sluice/limiter"
@@ -24,6 +25,8 @@ import (
 
 // storedCounts stands in for the holders.
 type storedCounts struct {
+	admin.Cluster // nil: no test calls its other methods
+
 	t       *testing.T
 	network *memnet.Network
 	addr    string
@@ -84,7 +87,8 @@ organizations: {acme: {tier: pro, name: Acme, renews_on: 17}}`))
 		}
 		hasher := limiter.NewHasher(secrets, 1021)
 		server := admin.NewServer(admin.Config{
-			Cluster: &clitest.Cluster{Wanted: hasher.Key(clitest.Key)}, Usage: s, Hasher: hasher, Policy: p, Log: slog.New(slog.DiscardHandler),
+			Cluster: &clitest.Cluster{Cluster: s, Wanted: hasher.Key(clitest.Key)}, Hasher: hasher, Policy: p, Log: slog.New(slog.DiscardHandler),
+			NotReady: func() string { return "" }, Lookups: lookup.New(lookup.Config{}),
 		})
 		lis := clitest.ListenOn(t, s.network)
 		s.addr = lis.Addr().String()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
@@ -20,6 +21,8 @@ import (
 
 // Cluster is a mock of a cluster, with answers that the test sets.
 type Cluster struct {
+	admin.Cluster // has the methods that aren't mocked here; nil unless a test calls them
+
 	Nodes       []Member
 	OnAsked     func(times int64) // if set, called when members are asked for
 	asked       atomic.Int64
@@ -30,7 +33,7 @@ type Cluster struct {
 	NoWouldDeny map[string]error
 	Silent      map[string]error // of Limited
 	Found       bool
-	Forget      admin.Forgetter
+	OnForget    func(at, former string) (known bool, err error)
 	Resets      atomic.Int64
 	Policy      string // "": the variable Policy
 	Hasher      limiter.Hasher
@@ -90,6 +93,12 @@ func (o *Cluster) Reset(_ context.Context, k limiter.Key) (bool, error) {
 	return o.Found, nil
 }
 
+func (o *Cluster) Forget(_ context.Context, at, former string) (bool, error) {
+	return o.OnForget(at, former)
+}
+
+func (o *Cluster) AwaitedDisks(context.Context) []string { return nil }
+
 // Key is the key that a Cluster answers for.
 const Key = "sk_live_abc"
 
@@ -129,7 +138,8 @@ func (o *Cluster) ServeOn(t *testing.T, lis net.Listener) string {
 	o.Hasher = limiter.NewHasher(secrets, 1021)
 	o.Wanted = o.Hasher.Key(Key)
 	s := admin.NewServer(admin.Config{
-		Node: "node-a", Partitions: 1021, Cluster: o, Hasher: o.Hasher, Policy: tiers, Log: slog.New(slog.DiscardHandler), Forget: o.Forget,
+		Node: "node-a", Partitions: 1021, Cluster: o, Hasher: o.Hasher, Policy: tiers, Log: slog.New(slog.DiscardHandler),
+		NotReady: func() string { return "" }, Lookups: lookup.New(lookup.Config{}),
 	})
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(lis) }()
