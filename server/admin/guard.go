@@ -2,18 +2,13 @@ package admin
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"log/slog"
-	"runtime/debug"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/proto/rpcerror"
+	"github.com/overten/sluice/server/internal/decide"
 )
 
 const requestIDKey = "x-request-id"
@@ -28,20 +23,13 @@ func (g guard) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, h
 	id, sent := requestID(ctx)
 	defer func() {
 		if p := recover(); p != nil {
-			g.log.LogAttrs(ctx, slog.LevelError, "panic", slog.String("method", info.FullMethod), slog.String("request_id", id),
-				slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
-			resp, err = nil, rpcerror.Internal(id)
+			resp, err = nil, decide.Panicked(g.log, info.FullMethod, id, p)
 		}
 		if err != nil || sent {
 			_ = grpc.SetHeader(ctx, metadata.Pairs(requestIDKey, id))
 		}
 		if err != nil {
-			level := slog.LevelDebug // a mistake of the caller, or a temporary state of the cluster
-			if status.Code(err) == codes.Internal {
-				level = slog.LevelError
-			}
-			g.log.LogAttrs(ctx, level, "call failed", slog.String("method", info.FullMethod), slog.String("request_id", id),
-				slog.String("code", status.Code(err).String()), slog.String("error", status.Convert(err).Message()))
+			decide.LogFailure(ctx, g.log, "call failed", info.FullMethod, id, err)
 		}
 	}()
 	return handle(ctx, req)
@@ -54,7 +42,5 @@ func requestID(ctx context.Context) (id string, sent bool) {
 	if len(ids) > 0 && contract.ValidRequestID(ids[0]) {
 		return ids[0], true
 	}
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return hex.EncodeToString(b[:]), len(ids) > 0
+	return decide.NewRequestID(), len(ids) > 0
 }

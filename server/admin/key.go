@@ -10,6 +10,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/keyname"
+	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -31,6 +32,19 @@ type keyRequest interface {
 	GetName() string
 	GetHash() string
 	GetTier() string
+}
+
+// subjectField returns the field of req that says whom it is about.
+func subjectField(req keyRequest) rpcerror.Field {
+	switch {
+	case req.GetKey() != "":
+		return field("key")
+	case req.GetName() != "":
+		return field("name")
+	case req.GetHash() != "":
+		return field("hash")
+	}
+	return field("organization")
 }
 
 // subjectOf returns the key or organization that req names. Exactly one of key, name and hash must be set. For a name or a hash

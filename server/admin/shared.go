@@ -41,13 +41,7 @@ func (s *service) keyStanding(ctx context.Context, n *names, of subject) standin
 // errSharedUsage returns the error for a reset of a key that has no limits of its own. Resetting the
 // organization would affect its other keys, so the operator has to ask for that.
 func errSharedUsage(req keyRequest, o *policy.Organization) error {
-	by := "key"
-	if req.GetName() != "" {
-		by = "name"
-	} else if req.GetHash() != "" {
-		by = "hash"
-	}
-	return field(by).Invalid("nothing was reset, because this key has no limits of its own and its requests count for its organization. " +
+	return subjectField(req).Invalid("nothing was reset, because this key has no limits of its own and its requests count for its organization. " +
 		"To reset the usage of all the organization's keys, run: sluice reset --organization " + shellWord(o.Name))
 }
 

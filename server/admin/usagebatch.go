@@ -124,19 +124,6 @@ func oneByOne(ctx context.Context, items []*usageItem, step func(context.Context
 
 func (item *usageItem) isOrganization() bool { return item.of.organization != "" }
 
-// subjectField returns the field that says whose count this is.
-func (item *usageItem) subjectField() rpcerror.Field {
-	switch {
-	case item.GetKey() != "":
-		return field("key")
-	case item.GetName() != "":
-		return field("name")
-	case item.GetHash() != "":
-		return field("hash")
-	}
-	return field("organization")
-}
-
 // shownOrganization returns the organization's ID, unless that may be an API key.
 func (item *usageItem) shownOrganization() string {
 	if item.mayBeKey {
@@ -237,7 +224,7 @@ func (item *usageItem) choosePeriod() error {
 }
 
 func (item *usageItem) errNoWindow() error {
-	blamed, fix := item.subjectField(), "Only these windows can be set. To clear any other window, use sluice reset"
+	blamed, fix := subjectField(item), "Only these windows can be set. To clear any other window, use sluice reset"
 	hasQuota := func(meter *limiter.Tier) bool { return meter.HasCalendarWindows() }
 	switch i := slices.IndexFunc(item.tier.Meters(), hasQuota); {
 	case item.source == adminv1.TierSource_TIER_SOURCE_ASSUMED:

@@ -78,7 +78,7 @@ func errNoIdentity(unanswered []string) error {
 func (item *usageItem) useKeyPlan(r policy.Resolution, source adminv1.TierSource) error {
 	switch {
 	case r.OrganizationOnly:
-		return item.subjectField().Invalid("this key has no limits of its own, and its requests count for its organization. " +
+		return subjectField(item).Invalid("this key has no limits of its own, and its requests count for its organization. " +
 			"To set the usage of all the organization's keys, use --organization " + shellWord(r.Organization.Name))
 	case r.Tier == nil:
 		return item.useGivenPlan("the key is " + r.Status.String() + " and has no tier")
@@ -118,9 +118,9 @@ func (b *usageBatch) lookUp(ctx context.Context, items []*usageItem) error {
 	for i, item := range items {
 		switch r := reports[i]; {
 		case r.Invalid != nil:
-			item.err = item.subjectField().Invalid("your application's entry for this key is invalid: " + r.Invalid.Error())
+			item.err = subjectField(item).Invalid("your application's entry for this key is invalid: " + r.Invalid.Error())
 		case r.Status == policy.Unknown:
-			item.err = item.subjectField().Invalid("your application has no such key. " + otherSubjects)
+			item.err = subjectField(item).Invalid("your application has no such key. " + otherSubjects)
 		default:
 			item.of.name, item.of.cached = r.Name, &cachedAnswer{Answer: r.Answer}
 			item.err = item.useKeyPlan(item.of.resolution(), adminv1.TierSource_TIER_SOURCE_LOOKUP)

@@ -124,49 +124,34 @@ func anyNote(members []*adminv1.Member, kinds ...diagnosis.Kind) bool {
 	})
 }
 
+// noteImpacts says what notes mean for customers, the gravest first.
+var noteImpacts = []struct {
+	kind   diagnosis.Kind
+	impact impact
+	text   string
+}{
+	{diagnosis.LimitsHalved, affected, "Some limits are halved after a failure"},
+	{diagnosis.SecretChanged, maybeAffected, "A new cluster secret has reset the counts"},
+	{diagnosis.CountsMissing, maybeAffected, "Some counts were lost in a failure"},
+	{diagnosis.CountsIncomplete, maybeAffected, "Some counts may be incomplete"},
+	{diagnosis.PossibleSplit, maybeAffected, "The network may be split"},
+	{diagnosis.NoSeedReached, maybeAffected, "No other node in --join can be reached"},
+	{diagnosis.InternalError, maybeAffected, "Some calls fail with an internal error"},
+	{diagnosis.AcceptFailing, maybeAffected, "A port can't accept connections"},
+	{diagnosis.CallsFailing, maybeAffected, "Some calls don't match the policy"},
+	{diagnosis.UsageUncounted, maybeAffected, "Some usage is not being counted"},
+	{diagnosis.InvalidEntry, maybeAffected, "The application returns invalid entries"}, // the key keeps an outdated entry, or can't be verified
+	{diagnosis.PartlyUsableEntry, maybeAffected, "Some of the application's entries apply only in part"},
+	{diagnosis.TierRemoved, maybeAffected, "A removed tier is kept only until the nodes restart"},
+	{diagnosis.CallersLockedOut, maybeAffected, "A caller keeps being rejected"},
+}
+
 // noteFindings returns the findings about notes, the gravest first. Notes don't make a cluster unhealthy.
 func noteFindings(answered []*adminv1.Member) (all findings) {
-	if anyNote(answered, diagnosis.LimitsHalved) {
-		all.add(affected, "Some limits are halved after a failure")
-	}
-	if anyNote(answered, diagnosis.SecretChanged) {
-		all.add(maybeAffected, "A new cluster secret has reset the counts")
-	}
-	if anyNote(answered, diagnosis.CountsMissing) {
-		all.add(maybeAffected, "Some counts were lost in a failure")
-	}
-	if anyNote(answered, diagnosis.CountsIncomplete) {
-		all.add(maybeAffected, "Some counts may be incomplete")
-	}
-	if anyNote(answered, diagnosis.PossibleSplit) {
-		all.add(maybeAffected, "The network may be split")
-	}
-	if anyNote(answered, diagnosis.NoSeedReached) {
-		all.add(maybeAffected, "No other node in --join can be reached")
-	}
-	if anyNote(answered, diagnosis.InternalError) {
-		all.add(maybeAffected, "Some calls fail with an internal error")
-	}
-	if anyNote(answered, diagnosis.AcceptFailing) {
-		all.add(maybeAffected, "A port can't accept connections")
-	}
-	if anyNote(answered, diagnosis.CallsFailing) {
-		all.add(maybeAffected, "Some calls don't match the policy")
-	}
-	if anyNote(answered, diagnosis.UsageUncounted) {
-		all.add(maybeAffected, "Some usage is not being counted")
-	}
-	if anyNote(answered, diagnosis.InvalidEntry) { // the key keeps an outdated entry, or can't be verified
-		all.add(maybeAffected, "The application returns invalid entries")
-	}
-	if anyNote(answered, diagnosis.PartlyUsableEntry) {
-		all.add(maybeAffected, "Some of the application's entries apply only in part")
-	}
-	if anyNote(answered, diagnosis.TierRemoved) {
-		all.add(maybeAffected, "A removed tier is kept only until the nodes restart")
-	}
-	if anyNote(answered, diagnosis.CallersLockedOut) {
-		all.add(maybeAffected, "A caller keeps being rejected")
+	for _, note := range noteImpacts {
+		if anyNote(answered, note.kind) {
+			all.add(note.impact, note.text)
+		}
 	}
 	if slices.ContainsFunc(answered, hasUnclassifiedNote) {
 		all.add(maybeAffected, "See the notes below")

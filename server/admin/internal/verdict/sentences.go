@@ -198,7 +198,6 @@ func requests(n uint64) string {
 	return fmt.Sprintf("%d requests", n)
 }
 
-// unitOf returns what a window counts, which is also its name in a quota.
 // otherRequests returns the sentence about the requests that none of the causes denies. A gateway names
 // the meter of its on_denial in every request, and nodes don't know which meter that is.
 func otherRequests(causes []*adminv1.Cause) string {
@@ -210,6 +209,7 @@ func otherRequests(causes []*adminv1.Cause) string {
 	return "Other requests would pass now."
 }
 
+// unitOf returns what a window counts, which is also its name in a quota.
 func unitOf(meter string) string { return cmp.Or(meter, limiter.QuotaRequests) }
 
 func upperFirst(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
