@@ -310,7 +310,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	}
 	port := rpc.Config{Guard: n.guards.grpc, NotReady: n.notReady, MaxConnectionAge: c.Ports.MaxConnectionAge}
 	if n.cluster != nil {
-		of.Cluster, of.UsageReader, port.Topology = n.cluster, n.cluster.Operator(), topology{n.cluster}
+		of.Cluster, of.UsageReader, port.Topology, port.Node = n.cluster, n.cluster.Operator(), n.cluster, n.cluster.Name
 		port.WorthWaiting, port.SetAside, port.Names = n.isWorthWaiting, n.cluster.IsSetAside, n.ownNames()
 	}
 	if n.tracer != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/internal/admission/admissiontest"
 	"github.com/overten/sluice/server/metrics"
@@ -51,7 +52,7 @@ func TestACallThatRunsOutOfTimeOnAnOverloadedNodeIsRejected(t *testing.T) {
 			r := &admission.Request{Context: ctx, Flow: new(admission.Flow), Arrived: time.Now(), Timeout: time.Second}
 			method, isRejection := metrics.Check, IsRejection
 			if test.batch {
-				method, isRejection = metrics.CheckStream, func(err error) bool { return err.Error() == Overloaded().Error() }
+				method, isRejection = metrics.CheckStream, func(err error) bool { return err.Error() == rpcerror.Overloaded().Error() }
 			}
 			c := s.Begin(r, method, "")
 			_, err := c.One(Item{Key: "key", MayBeReport: true}) // which always gets past the queue

@@ -84,9 +84,6 @@ func paused() error { return rpcerror.Unavailable("the node was paused while it 
 // Stale returns the error for a call that became too old during a pause of the node.
 func Stale() error { return rpcerror.Unavailable("the node was paused: nothing was decided") }
 
-// Overloaded returns the error for checks that a node has no time for.
-func Overloaded() error { return rpcerror.Overloaded() }
-
 func leaseNotFound() error {
 	return rpcerror.New(codes.NotFound, contract.NotFound, "there is no such lease")
 }

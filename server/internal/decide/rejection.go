@@ -88,10 +88,6 @@ func (c *Call) Reject(items int) error {
 	return c.reject(causeOf(c.request))
 }
 
-// CountRefusal counts the call as one that the node had no time for, wholly or in part. checks is
-// how many items it has. It does not end the call.
-func (c *Call) CountRefusal(checks int) { _ = c.Reject(checks) }
-
 // reject counts the call once, however many of its items are rejected.
 func (c *Call) reject(cause admission.Outcome) error {
 	if c.rejection == nil {
@@ -131,7 +127,7 @@ func rejectionIn(a *peer.Answer, late admission.Outcome) admission.Outcome {
 // withRetryDelay returns the error of a rejection as the callers of batches and of Usage get it.
 func withRetryDelay(err error) error {
 	if IsRejection(err) {
-		return Overloaded()
+		return rpcerror.Overloaded()
 	}
 	return err
 }

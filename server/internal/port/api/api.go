@@ -29,7 +29,7 @@ func CheckItem(req *sluicev1.CheckRequest) decide.Item {
 // by hand.
 func Decision(r *decide.Result) *sluicev1.Decision {
 	d := &sluicev1.Decision{
-		Allowed: r.Allowed, Limit: r.Limit, Remaining: r.Remaining, ResetUnix: r.ResetUnix, ResetAfterMs: millis(r.Reset),
+		Allowed: r.Allowed, Limit: r.Limit, Remaining: r.Remaining, ResetUnix: r.ResetUnix, ResetAfterMs: Millis(r.Reset),
 		RetryAfterMs: wait(r.RetryAfter), Reason: sluicev1.Reason(r.Reason), Exactness: sluicev1.Exactness(r.Exactness),
 		Windows: windows(r.Windows), DeniedBy: r.DeniedBy(), CalendarReset: r.ResetDate != 0, ResetOffset: offset(r.ResetAt),
 		Subject: sluicev1.Subject(r.Subject), FullRetryAfterMs: wait(r.FullRetryAfter), DeniedCalendar: r.DeniedCalendar,
@@ -86,7 +86,7 @@ func meterState(r *decide.Result, m *limiter.Meter) *sluicev1.MeterState {
 		return new(sluicev1.MeterState)
 	}
 	state := &sluicev1.MeterState{
-		Limit: m.Limit, Remaining: m.Remaining, ResetUnix: r.ResetUnixOf(m), ResetAfterMs: millis(m.Reset), RetryAfterMs: wait(m.RetryAfter),
+		Limit: m.Limit, Remaining: m.Remaining, ResetUnix: r.ResetUnixOf(m), ResetAfterMs: Millis(m.Reset), RetryAfterMs: wait(m.RetryAfter),
 		Reason: sluicev1.Reason(m.Reason), Reserved: m.Reserved, Windows: windows(m.Windows), CalendarReset: m.ResetDate != 0,
 		FullRetryAfterMs: wait(m.FullRetryAfter), ResetOffset: offset(m.ResetAt),
 	}
@@ -179,7 +179,7 @@ func Grant(req *sluicev1.AcquireRequest, r *decide.Result) *sluicev1.AcquireResp
 	l := r.Lease
 	resp := &sluicev1.AcquireResponse{
 		Granted: l.Granted, InUse: l.InUse, Limit: l.Limit, Reason: sluicev1.Reason(l.Reason), Exactness: sluicev1.Exactness(l.Exactness),
-		LeaseId: l.ID, ExpiresInMs: millis(l.ExpiresIn), Joined: l.Joined, RetryAfterMs: wait(l.RetryAfter),
+		LeaseId: l.ID, ExpiresInMs: Millis(l.ExpiresIn), Joined: l.Joined, RetryAfterMs: wait(l.RetryAfter),
 		Subject: sluicev1.Subject(r.Subject), PairedLeaseId: l.PairedID, WouldDeny: WouldDeny(r), Partition: route(r),
 	}
 	if req.RequestCost != nil || len(r.Meters) > 0 {
@@ -223,7 +223,7 @@ func Renew(c *decide.Call, req *sluicev1.RenewRequest) (*sluicev1.RenewResponse,
 		if r := &results[i]; r.Err != nil {
 			one.Result = &sluicev1.LeaseRenewalResult_Error{Error: status.Convert(r.Err).Proto()}
 		} else {
-			one.Result = &sluicev1.LeaseRenewalResult_ExpiresInMs{ExpiresInMs: millis(r.Lease.ExpiresIn)}
+			one.Result = &sluicev1.LeaseRenewalResult_ExpiresInMs{ExpiresInMs: Millis(r.Lease.ExpiresIn)}
 		}
 		resp.Results = append(resp.Results, one)
 	}
@@ -252,8 +252,9 @@ func decideList[M, I any](list []M, translate func(M) I, method func([]I, []deci
 	return results, nil
 }
 
-// millis returns a duration in milliseconds. The engine has only whole ones.
-func millis(d time.Duration) uint32 { return uint32(min(d/time.Millisecond, math.MaxUint32)) }
+// Millis returns a duration in milliseconds. The engine has only whole ones. A wait of more than 49 days, for a month that a
+// new renewal day has extended, is cut short.
+func Millis(d time.Duration) uint32 { return uint32(min(d/time.Millisecond, math.MaxUint32)) }
 
 func duration(ms uint32) time.Duration { return time.Duration(ms) * time.Millisecond }
 
@@ -262,5 +263,5 @@ func wait(d time.Duration) *uint32 {
 	if d == 0 {
 		return nil
 	}
-	return new(millis(d))
+	return new(Millis(d))
 }

@@ -69,7 +69,7 @@ func organizationUsage(u *decide.OrganizationUsage) *sluicev1.OrganizationUsage 
 // windowUsages returns the messages for windows of u. of is the message for u so far.
 func windowUsages(states []limiter.WindowState, of *sluicev1.OrganizationUsage, u *decide.OrganizationUsage) (all []*sluicev1.WindowUsage) {
 	for _, w := range states {
-		m := &sluicev1.WindowUsage{Calendar: Calendar(w.Per), PerMs: millis(w.Per), Used: w.Used, Refill: refill(w.Kind), Fixed: fixed(w.Kind)}
+		m := &sluicev1.WindowUsage{Calendar: Calendar(w.Per), PerMs: Millis(w.Per), Used: w.Used, Refill: refill(w.Kind), Fixed: fixed(w.Kind)}
 		if of.GetTier() != "" {
 			m.Limit, m.Remaining = new(w.Limit), new(w.Remaining)
 		}

@@ -11,7 +11,7 @@ import (
 func windows(states []limiter.WindowState) (all []*sluicev1.WindowState) {
 	for _, w := range states {
 		m := &sluicev1.WindowState{
-			Limit: w.Limit, PerMs: millis(w.Per), Used: w.Used, Remaining: w.Remaining, ResetAfterMs: millis(w.Reset), RetryAfterMs: wait(w.RetryAfter),
+			Limit: w.Limit, PerMs: Millis(w.Per), Used: w.Used, Remaining: w.Remaining, ResetAfterMs: Millis(w.Reset), RetryAfterMs: wait(w.RetryAfter),
 			Calendar: Calendar(w.Per), EndsUnix: EndsUnix(&w), WarmUpMs: wait(w.WarmUp), Refill: refill(w.Kind), Fixed: fixed(w.Kind),
 		}
 		if !w.EndAt.IsZero() {
@@ -53,7 +53,7 @@ func refill(k limiter.Kind) *sluicev1.Refill {
 	if !k.IsBucket() {
 		return nil
 	}
-	return &sluicev1.Refill{Units: k.Refill.Units, PerMs: millis(k.Refill.Per)}
+	return &sluicev1.Refill{Units: k.Refill.Units, PerMs: Millis(k.Refill.Per)}
 }
 
 func fixed(k limiter.Kind) *bool {

@@ -2,9 +2,7 @@ package rpc
 
 import (
 	"context"
-	"math"
 	"slices"
-	"time"
 	"unicode/utf8"
 	"unsafe"
 
@@ -205,9 +203,9 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	b = appendUint32(b, 2, r.Limit)
 	b = appendUint32(b, 3, r.Remaining)
 	b = appendUint64(b, 4, uint64(r.ResetUnix))
-	b = appendUint32(b, 5, inMillis(r.Reset))
+	b = appendUint32(b, 5, api.Millis(r.Reset))
 	if r.RetryAfter > 0 {
-		b = appendVarint(append(b, 6<<3), uint64(inMillis(r.RetryAfter)))
+		b = appendVarint(append(b, 6<<3), uint64(api.Millis(r.RetryAfter)))
 	}
 	b = appendUint32(b, 7, uint32(r.Reason))
 	b = appendUint32(b, 8, uint32(r.Exactness))
@@ -221,10 +219,10 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 		b = appendSint32(b, 22, r.ResetAt.Offset)
 	}
 	b = appendUint32(b, 13, uint32(r.Subject))
-	b = appendUint32(b, 14, inMillis(r.FullRetryAfter))
+	b = appendUint32(b, 14, api.Millis(r.FullRetryAfter))
 	b = appendUint32(b, 15, uint32(r.DeniedCalendar))
 	if r.EarlyRetryAfter > 0 {
-		b = appendVarint(protowire.AppendTag(b, 21, protowire.VarintType), uint64(inMillis(r.EarlyRetryAfter)))
+		b = appendVarint(protowire.AppendTag(b, 21, protowire.VarintType), uint64(api.Millis(r.EarlyRetryAfter)))
 	}
 	if r.Shadow {
 		b = appendShadow(b, r)
@@ -290,8 +288,8 @@ func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	b = appendUint32(b, 1, m.Limit)
 	b = appendUint32(b, 2, m.Remaining)
 	b = appendUint64(b, 3, uint64(r.ResetUnixOf(m)))
-	b = appendUint32(b, 4, inMillis(m.Reset))
-	b = appendUint32(b, 5, inMillis(m.RetryAfter))
+	b = appendUint32(b, 4, api.Millis(m.Reset))
+	b = appendUint32(b, 5, api.Millis(m.RetryAfter))
 	b = appendUint32(b, 6, uint32(m.Reason))
 	b = appendUint32(b, 7, m.Reserved)
 	for i := range m.Windows {
@@ -306,24 +304,26 @@ func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	if m.Fitted {
 		b = appendUint32(b, 11, uint32(m.Cost))
 	}
-	return appendUint32(b, 10, inMillis(m.FullRetryAfter))
+	return appendUint32(b, 10, api.Millis(m.FullRetryAfter))
 }
 
 // appendWindow appends the fields of a WindowState. It writes no tag or length around them.
 func appendWindow(b []byte, w *limiter.WindowState) []byte {
 	b = appendUint32(b, 1, w.Limit)
-	b = appendUint32(b, 2, inMillis(w.Per))
+	b = appendUint32(b, 2, api.Millis(w.Per))
 	b = appendUint32(b, 3, w.Used)
 	b = appendUint32(b, 4, w.Remaining)
-	b = appendUint32(b, 5, inMillis(w.Reset))
+	b = appendUint32(b, 5, api.Millis(w.Reset))
 	if w.RetryAfter > 0 {
-		b = appendVarint(append(b, 6<<3), uint64(inMillis(w.RetryAfter)))
+		b = appendVarint(append(b, 6<<3), uint64(api.Millis(w.RetryAfter)))
 	}
 	b = appendUint32(b, 7, uint32(api.Calendar(w.Per)))
 	b = appendUint64(b, 8, uint64(api.EndsUnix(w)))
-	b = appendUint32(b, 9, inMillis(w.WarmUp))
+	b = appendUint32(b, 9, api.Millis(w.WarmUp))
 	if refill := w.Kind.Refill; w.Kind.IsBucket() {
-		b = appendMessage(b, 10, func(b []byte) []byte { return appendUint32(appendUint32(b, 1, refill.Units), 2, inMillis(refill.Per)) })
+		b = appendMessage(b, 10, func(b []byte) []byte {
+			return appendUint32(appendUint32(b, 1, refill.Units), 2, api.Millis(refill.Per))
+		})
 	}
 	if w.Kind.Fixed {
 		b = append(b, 11<<3, 1)
@@ -338,7 +338,3 @@ func appendWindow(b []byte, w *limiter.WindowState) []byte {
 func appendSint32(b []byte, number protowire.Number, value int32) []byte {
 	return appendVarint(protowire.AppendTag(b, number, protowire.VarintType), protowire.EncodeZigZag(int64(value)))
 }
-
-// inMillis returns a duration in milliseconds. The engine has only whole ones. A wait of more than 49 days, for a month that a
-// new renewal day has extended, is cut short.
-func inMillis(d time.Duration) uint32 { return uint32(min(d/time.Millisecond, math.MaxUint32)) }

@@ -7,6 +7,7 @@ import (
 
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/internal/decide"
+	"github.com/overten/sluice/server/internal/port/api"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -36,5 +37,5 @@ func (s *service) checkAll(_ context.Context, c *decide.Call, in *checkAllReques
 	for i := range in.results {
 		b = appendMessage(b, 2, func(b []byte) []byte { return appendDecision(b, &in.results[i]) })
 	}
-	return mem.SliceBuffer(appendUint32(b, 3, inMillis(longest))), nil
+	return mem.SliceBuffer(appendUint32(b, 3, api.Millis(longest))), nil
 }

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"net"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -14,7 +15,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/testkit/testwait"
-	"github.com/overten/sluice/limiter"
 )
 
 // A watch ended with the first status that was not SERVING, as while a node joined, and clients began another at once.
@@ -75,12 +75,19 @@ func (w watches) HandleRPC(_ context.Context, s stats.RPCStats) {
 
 // A client that checks the health of a joining node needs one watch until the node serves.
 func TestClientsThatCheckHealthWatchOnce(t *testing.T) {
-	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
-	begun := make(chan struct{}, 100)
-	r.options = []grpc.ServerOption{grpc.StatsHandler(watches{begun: begun})}
-	r.serve(t, c)
+	r := serve(t, small)
 	r.server.SetServing(false)
-	conn, err := grpc.NewClient(r.conn.Target(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultServiceConfig(
+	// A second server has the port's health service, and counts its watches.
+	begun := make(chan struct{}, 100)
+	counting := grpc.NewServer(grpc.StatsHandler(watches{begun: begun}))
+	defer counting.Stop()
+	healthgrpc.RegisterHealthServer(counting, r.server.serveHealth(r.server.routing))
+	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = counting.Serve(lis) }()
+	conn, err := grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultServiceConfig(
 		`{"loadBalancingConfig": [{"round_robin": {}}], "healthCheckConfig": {"serviceName": "`+serviceName+`"}}`))
 	if err != nil {
 		t.Fatal(err)

@@ -11,22 +11,14 @@ import (
 // portHealth is the health service of the gRPC port. It tells load balancers to avoid a node that
 // is set aside, and tells other senders only whether the node is ready.
 type portHealth struct {
-	healthgrpc.UnimplementedHealthServer
-	names              healthcheck.Names
-	readiness, routing healthgrpc.HealthServer
+	healthgrpc.HealthServer // for load balancers
+	readiness               healthgrpc.HealthServer
+	names                   healthcheck.Names
 }
 
 func (h portHealth) Check(ctx context.Context, req *healthgrpc.HealthCheckRequest) (*healthgrpc.HealthCheckResponse, error) {
 	if !h.names.ChoosesOverGRPC(ctx) {
 		return h.readiness.Check(ctx, req)
 	}
-	return h.routing.Check(ctx, req)
-}
-
-func (h portHealth) List(ctx context.Context, req *healthgrpc.HealthListRequest) (*healthgrpc.HealthListResponse, error) {
-	return h.routing.List(ctx, req)
-}
-
-func (h portHealth) Watch(req *healthgrpc.HealthCheckRequest, stream healthgrpc.Health_WatchServer) error {
-	return h.routing.Watch(req, stream)
+	return h.HealthServer.Check(ctx, req)
 }

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/internal/decide"
 )
 
@@ -28,7 +29,7 @@ func newRefusal(err error) refusal {
 
 func newRefusals() (all refusals) {
 	for i := range all {
-		all[i] = newRefusal(decide.Overloaded())
+		all[i] = newRefusal(rpcerror.Overloaded())
 	}
 	return all
 }

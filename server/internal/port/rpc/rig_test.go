@@ -91,8 +91,7 @@ type rig struct {
 	clock  *handClock
 	log    *testlog.Log
 
-	topology Topology // for serve, as options; may be nil
-	options  []grpc.ServerOption
+	topology Topology        // for serve; may be nil
 	network  *memnet.Network // for serve; nil: loopback
 }
 
@@ -164,7 +163,7 @@ func (r *rig) serve(t testing.TB, c decide.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.server = NewServer(Config{Decider: decide.New(c), Topology: r.topology, Options: r.options})
+	r.server = NewServer(Config{Decider: decide.New(c), Topology: r.topology, Node: "b"})
 	served := make(chan error, 1)
 	go func() { served <- r.server.Serve(lis) }()
 	r.conn, err = grpc.NewClient(lis.Addr().String(), options...)

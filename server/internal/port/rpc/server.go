@@ -40,9 +40,6 @@ const (
 type Config struct {
 	Decider *decide.Service
 	Guard   *secure.Guard // encrypts the port and authenticates its callers; nil: it is open
-	// Options takes the place of Guard. Interceptors are not run. The options may include the server's
-	// only tap handle, so a server with Options does without its own and rejects only batches.
-	Options []grpc.ServerOption
 	// NotReady returns why the node is not ready for calls, "" if it is. Health checks follow it. nil: they follow SetServing.
 	NotReady func() string
 	// SetAside reports whether callers should prefer other nodes. This port's health checks then fail,
@@ -50,6 +47,7 @@ type Config struct {
 	SetAside func() bool
 	Names    []string // by which a health check can address this node in particular
 	Topology Topology // for clients that ask the deciding node directly; nil: there is no such service
+	Node     string   // the name of this node in Topology
 	// WorthWaiting reports whether the cluster's state lets callers wait for slow calls. nil: it always does.
 	WorthWaiting func() bool
 	// MaxConnectionAge is how long a connection is used, give or take a tenth, before the server asks its
@@ -79,13 +77,9 @@ type Server struct {
 // nothing: add further services, then call [Server.Serve], and end it with [Server.Shutdown].
 func NewServer(c Config) *Server {
 	service := newService(c.Decider)
-	var usesTLS *bool // custom options may add TLS
-	if len(c.Options) == 0 {
-		usesTLS = new(c.Guard != nil && c.Guard.Encrypted())
-		c.Options = securerpc.ServerOptionsWithTap(c.Guard, autherror.Status, service.tap)
-	}
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection), keepaliveOption(c.MaxConnectionAge))
-	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), guard: c.Guard, health: health.NewServer(), service: service}
+	options = append(options, securerpc.ServerOptionsWithTap(c.Guard, autherror.Status, service.tap)...)
+	s := &Server{grpc: grpc.NewServer(options...), guard: c.Guard, health: health.NewServer(), service: service}
 	s.turns = turns.NewPacedScheduler(service.admission.Yield)
 	_, s.alone = c.Decider.Cluster.(cluster.Alone)
 	s.watches.began = make(chan struct{}, 1)
@@ -94,10 +88,11 @@ func NewServer(c Config) *Server {
 	s.RegisterService(describe(), s.service)
 	s.RegisterService(describeUsage(), s.service)
 	sluicev1.RegisterLivenessServiceServer(s, livenessServer{admission: service.admission, worthWaiting: c.WorthWaiting})
-	healthgrpc.RegisterHealthServer(s, portHealth{names: c.Names, readiness: s.Health(), routing: s.serveHealth(s.routing)})
+	healthgrpc.RegisterHealthServer(s, portHealth{names: c.Names, readiness: s.Health(), HealthServer: s.serveHealth(s.routing)})
 	if c.Topology != nil {
 		sluicev1.RegisterTopologyServiceServer(s, &topologyServer{
-			topology: c.Topology, routingKey: c.Decider.Hasher.RoutingKey(), usesTLS: usesTLS, draining: service.draining, log: c.Decider.Log,
+			topology: c.Topology, node: c.Node, routingKey: c.Decider.Hasher.RoutingKey(), usesTLS: c.Guard != nil && c.Guard.Encrypted(),
+			draining: service.draining, log: c.Decider.Log,
 		})
 	}
 	reflection.Register(registrar{s.grpc, s.guard})

@@ -148,7 +148,7 @@ func (b *batches) answerRefused(batch *streamBatch) error {
 		err = decide.CheckLength(metrics.CheckStream, checks)
 	}
 	if err != nil {
-		batch.call.CountRefusal(0)
+		_ = batch.call.Reject(0) // only to count the rejection
 		batch.call.End(&err)
 		return err
 	}

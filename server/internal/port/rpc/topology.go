@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/internal/secure/securerpc"
 	"github.com/overten/sluice/proto/autherror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -20,34 +21,19 @@ import (
 // supports an addition to the API.
 const apiRevision = 1
 
-// A Topology knows where keys are decided.
+// A Topology knows where keys are decided. cluster.Node is one.
 type Topology interface {
 	// Topology returns what is known now, and a channel that is closed when that changes.
-	Topology() (now TopologyState, changed <-chan struct{})
-}
-
-// TopologyState is a cluster as one of its nodes knows it. It is immutable.
-type TopologyState struct {
-	ViewID     uint64 // 0: not known yet, and clients get nothing
-	Nodes      []TopologyNode
-	Holders    []string // the name of the node that decides, by partition; "": not known
-	AnsweredBy string   // the name of this node, which is one of Nodes
-}
-
-// TopologyNode is a member of the cluster.
-type TopologyNode struct {
-	Name     string
-	Address  string // for gateways, host:port
-	Draining bool
-	SetAside bool // it is much slower than the others, so clients should avoid it
+	Topology() (now *cluster.Topology, changed <-chan struct{})
 }
 
 // topologyServer serves sluice.v1.TopologyService.
 type topologyServer struct {
 	sluicev1.UnimplementedTopologyServiceServer
 	topology   Topology
+	node       string // the name of this node
 	routingKey []byte
-	usesTLS    *bool // nil: not known
+	usesTLS    bool
 	draining   <-chan struct{}
 	log        *slog.Logger
 	watching   atomic.Int64 // clients
@@ -113,7 +99,9 @@ func (t *topologyServer) follow(ctx context.Context, send func(*sluicev1.WatchRe
 				return err
 			}
 			sent = resp
-			if !pause(ctx, min(max(minPause, time.Duration(t.watching.Load())*perWatcher), maxPause)) {
+			select {
+			case <-time.After(min(max(minPause, time.Duration(t.watching.Load())*perWatcher), maxPause)):
+			case <-ctx.Done():
 				return status.FromContextError(ctx.Err()).Err()
 			}
 		}
@@ -125,28 +113,16 @@ func (t *topologyServer) follow(ctx context.Context, send func(*sluicev1.WatchRe
 	}
 }
 
-// pause waits for d, and returns false if ctx ends before.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // response returns s as a new message. Its Holders have for each partition the holder's index in Nodes plus one, or 0 if that is
 // not known. It needs no lock.
-func (t *topologyServer) response(s TopologyState) *sluicev1.WatchResponse {
+func (t *topologyServer) response(s *cluster.Topology) *sluicev1.WatchResponse {
 	resp := &sluicev1.WatchResponse{
-		ViewId: s.ViewID, RoutingKey: t.routingKey, AnsweredBy: s.AnsweredBy, ApiRevision: apiRevision, RequiresTls: t.usesTLS,
-		Nodes: make([]*sluicev1.Node, len(s.Nodes)), Holders: make([]uint32, len(s.Holders)),
+		ViewId: s.View, RoutingKey: t.routingKey, AnsweredBy: t.node, ApiRevision: apiRevision, RequiresTls: new(t.usesTLS),
+		Nodes: make([]*sluicev1.Node, len(s.Members)), Holders: make([]uint32, len(s.Holders)),
 	}
-	place := make(map[string]uint32, len(s.Nodes)) // the index in Nodes, plus one
-	for i, n := range s.Nodes {
-		resp.Nodes[i] = &sluicev1.Node{Name: n.Name, Address: n.Address, Draining: n.Draining, SetAside: n.SetAside}
+	place := make(map[string]uint32, len(s.Members)) // the index in Nodes, plus one
+	for i, n := range s.Members {
+		resp.Nodes[i] = &sluicev1.Node{Name: n.Name, Address: n.GRPC, Draining: n.Draining, SetAside: n.Name == s.Aside}
 		place[n.Name] = uint32(i) + 1
 	}
 	for p, holder := range s.Holders {

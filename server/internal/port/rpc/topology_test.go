@@ -15,6 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/internal/testkit/memnet"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -23,21 +25,21 @@ import (
 // handTopology is a topology that the test sets.
 type handTopology struct {
 	mu      sync.Mutex
-	state   TopologyState
+	state   *cluster.Topology
 	changed chan struct{}
 }
 
-func newTopology(s TopologyState) *handTopology {
+func newTopology(s *cluster.Topology) *handTopology {
 	return &handTopology{state: s, changed: make(chan struct{})}
 }
 
-func (h *handTopology) Topology() (TopologyState, <-chan struct{}) {
+func (h *handTopology) Topology() (*cluster.Topology, <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.state, h.changed
 }
 
-func (h *handTopology) set(s TopologyState) {
+func (h *handTopology) set(s *cluster.Topology) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.state = s
@@ -45,11 +47,11 @@ func (h *handTopology) set(s TopologyState) {
 	h.changed = make(chan struct{})
 }
 
-func two(view uint64, holders ...string) TopologyState {
-	return TopologyState{
-		ViewID:  view,
-		Nodes:   []TopologyNode{{Name: "a", Address: "10.0.0.1:7070", SetAside: true}, {Name: "b", Address: "10.0.0.2:7070", Draining: true}},
-		Holders: holders, AnsweredBy: "b",
+func two(view uint64, holders ...string) *cluster.Topology {
+	return &cluster.Topology{
+		View:    view,
+		Members: []gossip.Meta{{Name: "a", GRPC: "10.0.0.1:7070"}, {Name: "b", GRPC: "10.0.0.2:7070", Draining: true}},
+		Holders: holders, Aside: "a",
 	}
 }
 
@@ -112,7 +114,7 @@ func TestWatchOfALoneNode(t *testing.T) {
 // known yet, or that has not changed, is not sent.
 func TestWatchGathersChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		topology := newTopology(TopologyState{Nodes: []TopologyNode{{Name: "a"}}, AnsweredBy: "a"})
+		topology := newTopology(&cluster.Topology{Members: []gossip.Meta{{Name: "a"}}})
 		s := &topologyServer{topology: topology}
 		var times []time.Duration
 		var views []uint64
