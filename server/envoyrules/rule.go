@@ -2,6 +2,7 @@ package envoyrules
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"github.com/overten/sluice/customer/policy"
@@ -146,12 +147,7 @@ func (r *Rule) Label(entries []Entry, hide func(value string) string) (label str
 
 // LabelVaries reports whether the Label depends on a request's values.
 func (r *Rule) LabelVaries() bool {
-	for _, l := range r.levels {
-		if l.hides(r.detailed) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.levels, func(l *level) bool { return l.hides(r.detailed) })
 }
 
 // hides reports whether metrics tell values apart at l that are not written in the files. detailed is the rule's.

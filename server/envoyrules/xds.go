@@ -146,9 +146,7 @@ func (r *xdsReader) ruleOf(d *rlsv3.RateLimitDescriptor, levels []*level) *Rule 
 		o.metadata = d.GetMetadata().AsMap()
 	}
 	rule := r.rule(r.domain, levels, f, o)
-	if rule != nil {
-		rule.Budget = rule.Quota // Envoy AI Gateway asks its quotas with 1, and reports the tokens at the end
-	}
+	rule.Budget = rule.Quota // Envoy AI Gateway asks its quotas with 1, and reports the tokens at the end
 	return rule
 }
 

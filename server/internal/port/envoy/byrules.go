@@ -123,12 +123,7 @@ func (s *rateLimit) decideRulings(ctx context.Context, set *Ruleset, all []rulin
 // canJoin reports whether r can be decided together with others: they are fewer than limiter.MaxTogether, and none has the key of
 // r.
 func canJoin(others []*ruling, r *ruling) bool {
-	for _, other := range others {
-		if other.key == r.key {
-			return false
-		}
-	}
-	return len(others) < limiter.MaxTogether
+	return len(others) < limiter.MaxTogether && !slices.ContainsFunc(others, func(other *ruling) bool { return other.key == r.key })
 }
 
 // giveBack does nothing unless r.negative is set. Then it sets r.hits to 0, and has the limiter give those hits back if the rule

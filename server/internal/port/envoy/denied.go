@@ -3,9 +3,9 @@ package envoy
 import (
 	"context"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
+	"github.com/overten/sluice/internal/logging/throttle"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -15,26 +15,12 @@ const deniedEvery = time.Second
 // ruleCounts counts what a rule decides.
 type ruleCounts struct {
 	*metrics.Rule
-	denied atomic.Int64 // requests since the last log line
-	logged atomic.Int64 // when that was written, in Unix nanoseconds
-}
-
-// countDenial counts a request that the rule denies. If a log line about it is due, it returns the number of requests for it,
-// else 0. That number covers the denials since the last line, and starts anew: the caller must write the line. A line is due once
-// in deniedEvery. It is safe for concurrent use.
-func (c *ruleCounts) countDenial(now time.Time) int64 {
-	c.denied.Add(1)
-	last := c.logged.Load()
-	since := now.UnixNano() - last // below 0 if the clock was put back
-	if 0 <= since && since < int64(deniedEvery) || !c.logged.CompareAndSwap(last, now.UnixNano()) {
-		return 0
-	}
-	return c.denied.Swap(0)
+	denials throttle.Throttle
 }
 
 // logDenial counts that r denies a request, and logs the count at most once a second for each rule. r must have a rule.
 func (s *Ruleset) logDenial(r *ruling, now time.Time) {
-	denials := r.counts.countDenial(now)
+	denials := r.counts.denials.Count(now, deniedEvery)
 	if denials == 0 {
 		return
 	}

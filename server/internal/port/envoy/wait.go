@@ -1,6 +1,7 @@
 package envoy
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -32,12 +33,7 @@ func longestRefusal(all []ruling) *ruling {
 }
 
 // refusesFor returns how long a ruling that is over its limit stays so. If no wait helps, that is longer than any wait.
-func (r *ruling) refusesFor() time.Duration {
-	if r.wait == 0 {
-		return math.MaxInt64
-	}
-	return r.wait
-}
+func (r *ruling) refusesFor() time.Duration { return cmp.Or(r.wait, math.MaxInt64) }
 
 // longestWait returns how long a refused request must wait, 0 if no wait helps, and the ruling that says so. That is refuser,
 // unless the request has used up another rule for longer: that one would refuse the retry. refuser is the result of
