@@ -12,27 +12,20 @@ import (
 // Cluster.Peer may be empty: the node then listens on any free port of all interfaces.
 func (c *Config) checkAddresses() error {
 	var errs []error
-	if c.GRPC != "" {
-		errs = append(errs, forField("GRPC", address.Listen(c.GRPC, "7070")))
+	checkOptional := func(field, at, usualPort string) {
+		if at != "" {
+			errs = append(errs, forField(field, address.Listen(at, usualPort)))
+		}
 	}
-	if c.HTTP != "" {
-		errs = append(errs, forField("HTTP", address.Listen(c.HTTP, "7080")))
-	}
-	if c.Healthcheck != "" {
-		errs = append(errs, forField("Healthcheck", address.Listen(c.Healthcheck, "8080")))
-	}
-	if c.Metrics != "" {
-		errs = append(errs, forField("Metrics", address.Listen(c.Metrics, "9090")))
-	}
+	checkOptional("GRPC", c.GRPC, "7070")
+	checkOptional("HTTP", c.HTTP, "7080")
+	checkOptional("Healthcheck", c.Healthcheck, "8080")
+	checkOptional("Metrics", c.Metrics, "9090")
 	if c.Cluster == nil {
 		return errors.Join(errs...)
 	}
-	if c.Admin != "" {
-		errs = append(errs, forField("Admin", address.Listen(c.Admin, "7090")))
-	}
-	if c.Cluster.Peer != "" {
-		errs = append(errs, forField("Cluster.Peer", address.Listen(c.Cluster.Peer, "7071")))
-	}
+	checkOptional("Admin", c.Admin, "7090")
+	checkOptional("Cluster.Peer", c.Cluster.Peer, "7071")
 	errs = append(errs, forField("Cluster.Gossip", address.Listen(c.Cluster.Gossip, "7946")))
 	if c.Cluster.Advertise != "" {
 		errs = append(errs, forField("Cluster.Advertise", address.Host(c.Cluster.Advertise)))

@@ -19,15 +19,6 @@ func (n *Node) lookupsFailing() bool {
 	return s != nil && s.Failure != ""
 }
 
-// limited returns the keys that this node denied most often, at most limit of them.
-func (n *Node) limited(limit int) peer.LimitedKeys { return n.top(n.topKeys, limit) }
-
-// wouldBeLimited returns the keys that shadow tiers would have denied most often, at most limit of them.
-func (n *Node) wouldBeLimited(limit int) peer.LimitedKeys { return n.top(n.wouldDeny, limit) }
-
-// busiest returns the keys for which this node had the most requests, at most limit of them.
-func (n *Node) busiest(limit int) peer.LimitedKeys { return n.top(n.requests, limit) }
-
 // top returns the keys with the largest counts in sketch, at most limit of them, the largest first. The result's Unseen bounds
 // the count of any key that it does not list, also of those beyond the limit.
 func (n *Node) top(sketch *topkeys.Sketch, limit int) peer.LimitedKeys {

@@ -16,6 +16,7 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/secure"
@@ -279,15 +280,17 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		credentialProblems, credentialNotes := n.diagnoseCredentials()
 		return slices.Concat(n.problems(), credentialProblems, n.gateways.problems()), slices.Concat(n.notes(), credentialNotes, n.gateways.notes())
 	}
-	of.WouldDeny = n.wouldBeLimited
-	of.Limited, of.Requests, of.Find = n.limited, n.busiest, n.finder(limiter.NewHasher(secrets, c.partitions))
+	of.Limited = func(limit int) peer.LimitedKeys { return n.top(n.topKeys, limit) }
+	of.Requests = func(limit int) peer.LimitedKeys { return n.top(n.requests, limit) }
+	of.WouldDeny = func(limit int) peer.LimitedKeys { return n.top(n.wouldDeny, limit) }
+	of.Find = n.finder(limiter.NewHasher(secrets, c.partitions))
 	of.LookupsFailing = n.lookupsFailing
 	if n.xds != nil {
 		of.XDS, of.EnvoyRules = n.xds.status, n.xds.encoded
 	}
 	n.protectPeers(&of)
 	if n.tracer != nil {
-		of.Tracer = n.tracer.Cluster()
+		of.Tracer = n.tracer
 	}
 	n.cluster, err = cluster.Start(of)
 	if err != nil {

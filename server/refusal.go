@@ -11,9 +11,14 @@ const maxCauses = 3
 // causes returns the error of a refused file on one line, for the node's status. err has a line for each mistake. Only the first
 // maxCauses lines are kept.
 func causes(err error) string {
-	lines := strings.Split(err.Error(), "\n")
+	return firstLines(err.Error(), "run sluice policy check to see the other errors")
+}
+
+// firstLines joins the first maxCauses lines of text into one. If there are others, it adds advice.
+func firstLines(text, advice string) string {
+	lines := strings.Split(text, "\n")
 	if len(lines) > maxCauses {
-		lines = append(lines[:maxCauses], "run sluice policy check to see the other errors")
+		lines = append(lines[:maxCauses], advice)
 	}
 	return oneLine(strings.Join(lines, "; "))
 }

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"cmp"
+
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/server/trace"
 )
@@ -18,10 +20,7 @@ func openTracer(c *Config, recent *diagnosis.Recent) (*trace.Tracer, error) {
 	}
 	t, err := trace.New(of)
 	if err == nil {
-		to := of.Endpoint
-		if to == "" {
-			to = "set by environment variables"
-		}
+		to := cmp.Or(of.Endpoint, "set by environment variables")
 		c.Log.Info("tracing is on for calls with a sampled traceparent", "collector", to)
 	}
 	return t, err

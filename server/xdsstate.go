@@ -178,11 +178,7 @@ func (x *xdsRules) problems() (all []diagnosis.Message) {
 
 // firstMistakesLocked returns the first of the wrong rules, on one line.
 func (x *xdsRules) firstMistakesLocked() string {
-	lines := strings.Split(x.mistakes, "\n")
-	if len(lines) > maxCauses {
-		lines = append(lines[:maxCauses], "see the log for more")
-	}
-	return oneLine(strings.Join(lines, "; "))
+	return firstLines(x.mistakes, "see the log for more")
 }
 
 // status returns the state for operators. The result is a copy, never nil. It takes x.mu itself.

@@ -45,7 +45,11 @@ type Metrics struct {
 }
 
 // New returns the metrics of a node, all at zero.
-func New() *Metrics { return &Metrics{tiers: make(map[string]*Tier)} }
+func New() *Metrics {
+	m := &Metrics{tiers: make(map[string]*Tier)}
+	m.envoy.rules, m.envoy.domains = make(map[[2]string]*Rule), make(map[string]*Domain)
+	return m
+}
 
 // Tier returns the counters of the tier with this name, and makes them at the first call. The name is "" for keys
 // without a tier. The counters are never removed: if a policy drops a tier and a later one has it again, its counts

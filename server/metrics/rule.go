@@ -103,9 +103,6 @@ func (m *Metrics) Rule(domain, name string) *Rule {
 	r, ok := m.envoy.rules[[2]string{domain, name}]
 	if !ok {
 		r = &Rule{domain: domain, name: name}
-		if m.envoy.rules == nil {
-			m.envoy.rules = make(map[[2]string]*Rule)
-		}
 		m.envoy.rules[[2]string{domain, name}] = r
 	}
 	return r
@@ -119,9 +116,6 @@ func (m *Metrics) Domain(name string) *Domain {
 	d, ok := m.envoy.domains[name]
 	if !ok {
 		d = new(Domain)
-		if m.envoy.domains == nil {
-			m.envoy.domains = make(map[string]*Domain)
-		}
 		m.envoy.domains[name] = d
 	}
 	return d

@@ -7,42 +7,35 @@ import (
 	otelcodes "go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/internal/decide"
 )
 
-// Cluster returns the tracer for calls between nodes.
-func (t *Tracer) Cluster() cluster.Tracer { return forwards{t.tracer} }
-
-// forwards implements cluster.Tracer.
-type forwards struct{ tracer trace.Tracer }
-
 // kinds are the names of calls in spans.
 var kinds = map[peer.Kind]string{peer.Check: "Check", peer.Acquire: "Acquire", peer.Renew: "Renew", peer.Release: "Release"}
 
 // Forward starts the span of a call that this node forwards to the node with the name to. The results are those of
 // begin.
-func (f forwards) Forward(c *peer.Call, to string) (*peer.Trace, func(peer.Answer)) {
-	return f.begin(c, "Forward ", trace.SpanKindClient, attribute.String("sluice.to", to))
+func (t *Tracer) Forward(c *peer.Call, to string) (*peer.Trace, func(peer.Answer)) {
+	return t.begin(c, "Forward ", trace.SpanKindClient, attribute.String("sluice.to", to))
 }
 
 // Decide starts the span of a call that another node forwarded to this one. The results are those of begin.
-func (f forwards) Decide(c *peer.Call) (*peer.Trace, func(peer.Answer)) {
-	return f.begin(c, "Decide ", trace.SpanKindServer, attribute.Int("sluice.hops", c.Hops))
+func (t *Tracer) Decide(c *peer.Call) (*peer.Trace, func(peer.Answer)) {
+	return t.begin(c, "Decide ", trace.SpanKindServer, attribute.Int("sluice.hops", c.Hops))
 }
 
 // begin starts a span whose parent is c.Trace. It returns the span's own context, to send along with the call, and a function
 // that ends the span with the answer. Both are nil if the parent is not valid or not sampled. c.Trace must not be nil. The span's
 // name is what, which ends in a space, and the kind of the call; more is its first attribute.
-func (f forwards) begin(c *peer.Call, what string, kind trace.SpanKind, more attribute.KeyValue) (*peer.Trace, func(peer.Answer)) {
+func (t *Tracer) begin(c *peer.Call, what string, kind trace.SpanKind, more attribute.KeyValue) (*peer.Trace, func(peer.Answer)) {
 	parent := decodeSpan(c.Trace)
 	if !parent.IsValid() || !parent.IsSampled() {
 		return nil, nil
 	}
-	_, s := f.tracer.Start(trace.ContextWithRemoteSpanContext(context.Background(), parent), what+kinds[c.Kind],
+	_, s := t.tracer.Start(trace.ContextWithRemoteSpanContext(context.Background(), parent), what+kinds[c.Kind],
 		trace.WithSpanKind(kind), trace.WithAttributes(more))
 	// Copy what the end of the span needs: the caller may reuse c as soon as the call is answered.
 	asked := decide.Outcome{Tier: policy.TierLabel(c.Tier), Cost: limiter.Cost(c.Cost)}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"go.opentelemetry.io/otel/attribute"
-	rpccode "google.golang.org/genproto/googleapis/rpc/code"
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/cluster/peer"
@@ -56,9 +55,6 @@ func answerAttributes(kind peer.Kind, a *peer.Answer, asked decide.Outcome) []at
 	}
 	return append(all, decisionAttributes(&asked)...)
 }
-
-// statusName returns the name of a gRPC code, such as DEADLINE_EXCEEDED.
-func statusName(c codes.Code) string { return rpccode.Code(c).String() }
 
 // isServerError reports whether a call with this code counts as an error of the server, and not of its caller.
 func isServerError(c codes.Code) bool {

@@ -7,6 +7,7 @@ import (
 	otelcodes "go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
+	rpccode "google.golang.org/genproto/googleapis/rpc/code"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
@@ -80,7 +81,7 @@ func (s *span) End(code codes.Code) {
 		s.of.SetAttributes(attribute.Int("sluice.checks", s.decided), attribute.Int("sluice.denials", s.denied))
 	}
 	s.of.SetAttributes(attribute.Bool("sluice.forwarded", s.forwarded), attribute.String("rpc.system.name", "grpc"),
-		attribute.String("rpc.response.status_code", statusName(code)))
+		attribute.String("rpc.response.status_code", rpccode.Code(code).String()))
 	if isServerError(code) {
 		s.of.SetStatus(otelcodes.Error, "")
 	}

@@ -40,8 +40,8 @@ func Wanted() bool {
 		(exporters == "" || slices.Contains(address.List(strings.ToLower(exporters)), "otlp")) && !strings.EqualFold(disabled, "true")
 }
 
-// A Tracer makes spans and sends them. It implements decide.Tracer; [Tracer.Cluster] returns a cluster.Tracer. It is safe
-// for concurrent use.
+// A Tracer makes spans and sends them. It implements decide.Tracer and cluster.Tracer. It is safe for
+// concurrent use.
 type Tracer struct {
 	provider *sdktrace.TracerProvider
 	tracer   trace.Tracer

@@ -161,11 +161,11 @@ func TestATracerEndsWithoutTime(t *testing.T) {
 func TestInvalidParentOfANodeIsIgnored(t *testing.T) {
 	tracer, kept := recording()
 	for _, name := range []peer.Trace{{}, {24: 1}, {0: 1, 24: 1}, {16: 1, 24: 1}, {0: 1, 16: 1, 24: 2}} {
-		if _, end := tracer.Cluster().Decide(&peer.Call{Kind: peer.Check, Trace: &name}); end != nil {
+		if _, end := tracer.Decide(&peer.Call{Kind: peer.Check, Trace: &name}); end != nil {
 			t.Errorf("%x is accepted as a parent", name)
 		}
 	}
-	_, end := tracer.Cluster().Decide(&peer.Call{Kind: peer.Check, Tier: "pro~7", Trace: &peer.Trace{0: 1, 16: 1, 24: 1}})
+	_, end := tracer.Decide(&peer.Call{Kind: peer.Check, Tier: "pro~7", Trace: &peer.Trace{0: 1, 16: 1, 24: 1}})
 	end(peer.Answer{Decision: limiter.Decision{Reason: limiter.ReasonRateLimited, Exactness: limiter.Exact}})
 	if ended := kept.Ended(); len(ended) != 1 {
 		t.Errorf("%d spans", len(ended))

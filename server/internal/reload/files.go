@@ -146,7 +146,7 @@ func (r *Reloader) readPolicy() policyCandidate {
 		r.policyFile.watch.ReadFailed()
 	}
 	candidate := policyCandidate{policy: p, err: err}
-	if err == nil && r.config.MembersLacking != nil {
+	if err == nil {
 		candidate.older = r.config.MembersLacking(p.NewerFields())
 	}
 	return candidate

@@ -8,9 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/server/metrics"
 )
+
+func noOlderMembers([]string) []peer.OlderMember { return nil }
 
 // following writes a valid policy to path, and returns a Reloader that follows it.
 func following(t *testing.T, path string, log *strings.Builder) *Reloader {
@@ -20,7 +23,7 @@ func following(t *testing.T, path string, log *strings.Builder) *Reloader {
 	}
 	r, err := New(Config{
 		PolicyFile: path, EnvoySettings: (*policy.Policy).Envoy, Publish: func(*Snapshot) { t.Error("a snapshot is published") },
-		Metrics: metrics.New(), Log: slog.New(slog.NewTextHandler(log, nil)),
+		MembersLacking: noOlderMembers, Metrics: metrics.New(), Log: slog.New(slog.NewTextHandler(log, nil)),
 	})
 	if err != nil {
 		t.Fatal(err)

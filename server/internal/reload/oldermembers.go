@@ -51,9 +51,6 @@ func alternatives(words []string) string {
 // Conflict says why the cluster enforces two policies, or returns "" if all members can have the current
 // one. They may not if this node has started with it, or if they have joined since it was applied.
 func (r *Reloader) Conflict() string {
-	if r.config.MembersLacking == nil {
-		return ""
-	}
 	older := r.config.MembersLacking(r.Current().Policy.NewerFields())
 	if len(older) == 0 {
 		return ""

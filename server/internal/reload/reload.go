@@ -19,7 +19,7 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// Config is the configuration of a Reloader. All fields are required, except one of the first two, and the last.
+// Config is the configuration of a Reloader. All fields are required, except one of the first two.
 type Config struct {
 	PolicyFile string
 	Policy     *policy.Policy // used if there is no PolicyFile
@@ -30,7 +30,7 @@ type Config struct {
 	Publish func(next *Snapshot)
 	Metrics *metrics.Metrics
 	Log     *slog.Logger
-	// MembersLacking returns the members that don't know all these fields of a policy. nil: there are none.
+	// MembersLacking returns the members that don't know all these fields of a policy.
 	MembersLacking func(fields []string) []peer.OlderMember
 }
 

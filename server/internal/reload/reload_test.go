@@ -29,7 +29,8 @@ func TestPolicyAndRulesArePublishedTogether(t *testing.T) {
 	var published, current []*Snapshot
 	r, err := New(Config{
 		PolicyFile: policyPath, EnvoySettings: (*policy.Policy).Envoy, Metrics: metrics.New(), Log: slog.New(slog.DiscardHandler),
-		Publish: func(next *Snapshot) { published, current = append(published, next), append(current, r.Current()) },
+		MembersLacking: noOlderMembers,
+		Publish:        func(next *Snapshot) { published, current = append(published, next), append(current, r.Current()) },
 	})
 	if err != nil {
 		t.Fatal(err)
