@@ -55,21 +55,21 @@ func (v versionJSON) String() string {
 
 // newVersion returns the command `sluice version`.
 func newVersion() *cobra.Command {
-	var output string
+	var output cli.OutputFlag
 	cmd := &cobra.Command{
 		Use:     "version",
 		Short:   "Print the version",
 		Example: `  sluice version -o json`,
 		Args:    cli.OnlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, v := cli.OutputFlag{Format: output}, currentVersion()
-			if err := o.Check(); err != nil {
+			v := currentVersion()
+			if err := output.Check(); err != nil {
 				return err
 			}
-			return o.PrintLine(cmd.OutOrStdout(), v, v.String())
+			return output.PrintLine(cmd.OutOrStdout(), v, v.String())
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "text", cli.OutputUsage)
+	output.Add(cmd)
 	return cmd
 }
 

@@ -38,12 +38,7 @@ The exit code is 0 if all members have been told, and otherwise 2.`,
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			nodes, err := flags.Connect(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer nodes.Close()
+		RunE: flags.WithNodes(func(cmd *cobra.Command, args []string, nodes *cli.NodeConns) error {
 			req.Release = args[0]
 			if err := admitRelease(cmd.Context(), nodes, &req); err != nil {
 				return err
@@ -56,7 +51,7 @@ The exit code is 0 if all members have been told, and otherwise 2.`,
 					fmt.Fprintf(w, "the cluster admits nodes of release %s: roll back the first one within an hour\n", req.Release)
 				}
 			})
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&req.Cancel, "cancel", false, "call off the rollback. Nodes that already run the release stay in the cluster")
 	flags.AddForOperators(cmd)

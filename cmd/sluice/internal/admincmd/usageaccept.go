@@ -31,12 +31,7 @@ The exit code is 0 if all counts were accepted, and otherwise 2.`,
 		Example: `  sluice usage accept
   sluice usage set --file usage.csv && sluice usage accept`,
 		Args: cli.OnlyFlags,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			nodes, err := flags.Connect(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer nodes.Close()
+		RunE: flags.WithNodes(func(cmd *cobra.Command, _ []string, nodes *cli.NodeConns) error {
 			resp, err := adminv1.NewCountsAdminServiceClient(nodes).AcceptCounts(cmd.Context(), new(adminv1.AcceptCountsRequest))
 			if err != nil {
 				return err
@@ -45,7 +40,7 @@ The exit code is 0 if all counts were accepted, and otherwise 2.`,
 			return flags.Output.Print(cmd.OutOrStdout(), map[string]any{"partitions": partitions}, func(w io.Writer) {
 				fmt.Fprintf(w, "accepted the counts of all %d partitions: decisions are exact until the next failure\n", partitions)
 			})
-		},
+		}),
 	}
 	flags.AddForOperators(cmd)
 	return cmd

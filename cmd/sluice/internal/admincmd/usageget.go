@@ -46,18 +46,13 @@ The exit code is 0 if every organization was read, and otherwise 2.`,
 		Example: `  echo '{"id": "org_17"}' | sluice usage get
   psql -At -c 'SELECT entry FROM organization_entries' | sluice usage get`,
 		Args: cli.OnlyFlags,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			nodes, err := flags.Connect(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer nodes.Close()
+		RunE: flags.WithNodes(func(cmd *cobra.Command, _ []string, nodes *cli.NodeConns) error {
 			organizations, err := readOrganizations(cmd.InOrStdin())
 			if err != nil {
 				return fmt.Errorf("standard input: %w", err)
 			}
 			return printUsage(cmd.Context(), cmd.OutOrStdout(), nodes, organizations)
-		},
+		}),
 	}
 	flags.AddForOperators(cmd)
 	_ = cmd.Flags().MarkHidden("output") // the output is always JSON

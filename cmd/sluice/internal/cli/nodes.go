@@ -90,13 +90,20 @@ func (f *NodeFlags) NewClient(ctx context.Context, log slog.Handler) (*client.Cl
 // WithAdmin returns a RunE for cobra, which calls run with a client of the nodes that f names, and closes that client when run
 // returns. Each call of admin tries one node after the other, ends within --timeout, and has errors that are worded for people.
 func (f *NodeFlags) WithAdmin(run func(cmd *cobra.Command, args []string, admin adminv1.AdminServiceClient) error) func(*cobra.Command, []string) error {
+	return f.WithNodes(func(cmd *cobra.Command, args []string, nodes *NodeConns) error {
+		return run(cmd, args, adminv1.NewAdminServiceClient(nodes))
+	})
+}
+
+// WithNodes is WithAdmin for a command that calls other services.
+func (f *NodeFlags) WithNodes(run func(cmd *cobra.Command, args []string, nodes *NodeConns) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		nodes, err := f.Connect(cmd.Context())
 		if err != nil {
 			return err
 		}
 		defer nodes.Close()
-		return run(cmd, args, adminv1.NewAdminServiceClient(nodes))
+		return run(cmd, args, nodes)
 	}
 }
 

@@ -8,9 +8,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// OutputUsage is the help of the flag --output.
-const OutputUsage = "output format: text or json"
-
 // OutputFlag is the flag --output.
 type OutputFlag struct {
 	Format  string
@@ -19,7 +16,7 @@ type OutputFlag struct {
 
 // Add defines the flag on cmd.
 func (o *OutputFlag) Add(cmd *cobra.Command) {
-	cmd.Flags().StringVarP(&o.Format, "output", "o", "text", OutputUsage)
+	cmd.Flags().StringVarP(&o.Format, "output", "o", "text", "output format: text or json")
 }
 
 // Check returns an error that names the flag if its value is wrong.

@@ -65,11 +65,9 @@ func (ts *tasks) work(t *task, j job, leaseID string) {
 	if leaseID != "" {
 		lease = ts.leases.Attach(leaseID, leaseTTL)
 	}
-	timer := time.NewTimer(j.takes())
-	defer timer.Stop()
 	outcome := j.outcome()
 	select {
-	case <-timer.C:
+	case <-time.After(j.takes()):
 	case <-lease.Lost():
 		outcome = &contract.Error{Code: contract.InternalError, Message: "The run lost its lease."}
 	case <-ts.ctx.Done():

@@ -116,10 +116,8 @@ func (u *Upstream) generate(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	t := newTask()
-	timer := time.NewTimer(j.takes())
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(j.takes()):
 	case <-r.Context().Done():
 		return // the client has gone
 	}

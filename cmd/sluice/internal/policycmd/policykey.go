@@ -215,18 +215,6 @@ func printQuota(w io.Writer, t *limiter.Tier) {
 	}
 }
 
-// renewalWarnings returns a warning if listed keys or organizations have a renews_on without an effect.
-func renewalWarnings(p *policy.Policy) []string {
-	return fieldWarnings(p.UnusedRenewalDays(),
-		"renews_on has no effect, because the limits have no calendar_month window. A key and its organization each need their own renews_on")
-}
-
-// droppedQuotaWarnings returns a warning if the windows of listed keys replace a daily or monthly quota.
-func droppedQuotaWarnings(p *policy.Policy) []string {
-	return fieldWarnings(p.DroppedQuotas(),
-		"a key's own windows replace all of the tier's, so it no longer has the tier's daily or monthly quota. To keep that, repeat it in the key's windows")
-}
-
 // timeZoneWarnings returns warnings about zones that have no effect, or probably not the intended one.
 func timeZoneWarnings(p *policy.Policy) []string {
 	all := fieldWarnings(p.UnusedTimeZones(),
@@ -267,8 +255,10 @@ func policyWarnings(p *policy.Policy) (all []string) {
 			"and sluice gateway rejects this policy: "+
 			"add the line default_tier: "+p.Tiers()[0].Name())
 	}
-	all = append(all, renewalWarnings(p)...)
-	all = append(all, droppedQuotaWarnings(p)...)
+	all = append(all, fieldWarnings(p.UnusedRenewalDays(),
+		"renews_on has no effect, because the limits have no calendar_month window. A key and its organization each need their own renews_on")...)
+	all = append(all, fieldWarnings(p.DroppedQuotas(),
+		"a key's own windows replace all of the tier's, so it no longer has the tier's daily or monthly quota. To keep that, repeat it in the key's windows")...)
 	all = append(all, timeZoneWarnings(p)...)
 	all = append(all, keyLookupWarnings(p.KeyLookup())...)
 	for _, nothing := range []string{"", "\n", "\r\n"} {

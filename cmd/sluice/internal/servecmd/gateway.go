@@ -226,10 +226,7 @@ func (f *gatewayFlags) reloadCredentials(guards []*secure.Guard) error {
 // check returns an error that names each flag with an invalid value, or nil. It does not check --upstream, the
 // configuration or the files for TLS.
 func (f *gatewayFlags) check() error {
-	errs := []error{checkListen("listen", f.listen, "8080")}
-	if f.admin != "" {
-		errs = append(errs, checkListen("admin", f.admin, "8090"))
-	}
+	errs := []error{checkListen("listen", f.listen, "8080"), checkOptional("admin", f.admin, "8090")}
 	if f.maxConnections < 0 {
 		errs = append(errs, fmt.Errorf("--max-connections: is %d, must not be negative", f.maxConnections))
 	}
