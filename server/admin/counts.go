@@ -60,8 +60,8 @@ func responseOf(key limiter.Key, st peer.KeyStatus) *adminv1.InspectResponse {
 		HorizonMs: ceilMillis(st.State.Horizon), Tombstones: clampUint32(st.State.Tombstones),
 		HistoryTruncated: len(st.State.History) >= limiter.MaxInspected, // true also for a history of just this length
 	}
-	for _, a := range historyOf(st) {
-		resp.History = append(resp.History, &adminv1.Admission{AgeMs: floorMillis(a.age), Units: a.units})
+	for _, a := range st.State.History {
+		resp.History = append(resp.History, &adminv1.Admission{AgeMs: floorMillis(st.Age(a.At)), Units: a.Units})
 	}
 	for _, l := range st.State.Leases {
 		resp.Leases = append(resp.Leases, leaseProto(peer.LeaseStatus{

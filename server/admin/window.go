@@ -4,28 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 )
-
-// An admission is a number of units that were admitted at the same time.
-type admission struct {
-	age   time.Duration
-	units uint32
-}
-
-// historyOf returns the admissions of a key, the oldest first.
-func historyOf(st peer.KeyStatus) []admission {
-	history := make([]admission, len(st.State.History))
-	for i, e := range st.State.History {
-		history[i] = admission{st.Age(e.At), e.Units}
-	}
-	return history
-}
 
 // windowProto returns a window as its holder has reported it.
 func windowProto(w limiter.WindowState) *adminv1.Window {
@@ -49,10 +33,9 @@ func (s *service) windowsOf(ctx context.Context, check limiter.KeyCheck, st peer
 	if hasCalendarWindow(check.Tier) || !check.Tier.Kind().IsSliding() {
 		peeked = s.Cluster.Peek(ctx, []limiter.KeyCheck{check}, timeoutFor(ctx))[0]
 	}
-	history := historyOf(st)
 	for _, w := range check.Tier.Windows() {
 		if !w.IsCalendar() && check.Tier.Kind().IsSliding() {
-			windows = append(windows, windowUsage(w, history))
+			windows = append(windows, windowUsage(w, st))
 			continue
 		}
 		i := slices.IndexFunc(peeked, func(state limiter.WindowState) bool { return state.Window == w })
@@ -69,15 +52,16 @@ func hasCalendarWindow(tier *limiter.Tier) bool {
 	return slices.ContainsFunc(tier.Windows(), limiter.Window.IsCalendar)
 }
 
-// windowUsage returns how much of the sliding window w a key has used, and when more becomes free. history has the key's
-// admissions, the oldest first. ResetAfterMs is 0 if nothing is used.
-func windowUsage(w limiter.Window, history []admission) *adminv1.Window {
-	for len(history) > 0 && history[0].age >= w.Per {
+// windowUsage returns how much of the sliding window w a key has used, and when more becomes free. st is what Inspect
+// returned for the key. ResetAfterMs is 0 if nothing is used.
+func windowUsage(w limiter.Window, st peer.KeyStatus) *adminv1.Window {
+	history := st.State.History // the oldest first
+	for len(history) > 0 && st.Age(history[0].At) >= w.Per {
 		history = history[1:]
 	}
 	var used uint64
 	for _, a := range history {
-		used += uint64(a.units)
+		used += uint64(a.Units)
 	}
 	out := &adminv1.Window{Limit: w.Limit, PerMs: ceilMillis(w.Per), Used: used}
 	// Remaining grows once this many units have expired. That is more than one if more than the limit is used, which
@@ -90,8 +74,8 @@ func windowUsage(w limiter.Window, history []admission) *adminv1.Window {
 	}
 	var expired uint64
 	for _, a := range history {
-		if expired += uint64(a.units); expired >= missing {
-			out.ResetAfterMs = ceilMillis(w.Per - a.age)
+		if expired += uint64(a.Units); expired >= missing {
+			out.ResetAfterMs = ceilMillis(w.Per - st.Age(a.At))
 			break
 		}
 	}

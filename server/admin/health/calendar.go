@@ -27,13 +27,11 @@ func Calendar(w limiter.Window) string {
 	return limiter.FormatPeriod(w.Per)
 }
 
-// Date returns the boundary of a calendar window, given as a Unix time, as "2027-01-17 00:00 UTC".
-func Date(unix int64) string { return time.Unix(unix, 0).UTC().Format("2006-01-02 15:04 UTC") }
-
-// LocalDate is Date for a time zone that is offset seconds ahead of UTC, as "2027-01-17 00:00 -08:00".
+// LocalDate returns the boundary of a calendar window, given as a Unix time, as "2027-01-17 00:00 UTC".
+// For a time zone that is offset seconds ahead of UTC, it returns "2027-01-17 00:00 -08:00".
 func LocalDate(unix int64, offset int32) string {
 	if offset == 0 {
-		return Date(unix)
+		return time.Unix(unix, 0).UTC().Format("2006-01-02 15:04 UTC")
 	}
 	return time.Unix(unix, 0).In(time.FixedZone("", int(offset))).Format("2006-01-02 15:04 -07:00")
 }

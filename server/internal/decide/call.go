@@ -145,9 +145,6 @@ func NewRequestID() string {
 // the key's next requests straight to the leader. Call it before the call decides.
 func (c *Call) ReportRoutes() { c.reportsRoutes = true }
 
-// Began returns when the call began, by the node's clock.
-func (c *Call) Began() limiter.Instant { return c.began }
-
 // How long a call waits for its decision.
 const (
 	defaultWait = admission.DefaultTimeout // if its caller gave no deadline

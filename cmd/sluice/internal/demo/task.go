@@ -18,7 +18,7 @@ const (
 
 // tasks are the newest maxTasks tasks of an upstream. Its methods are safe for concurrent use.
 type tasks struct {
-	leases  Leases
+	leases  *client.Client
 	ctx     context.Context // ends when the upstream is closed
 	stop    context.CancelFunc
 	workers sync.WaitGroup
@@ -32,7 +32,7 @@ type tasks struct {
 
 // newTasks returns an empty list of tasks. They renew and release their leases through leases. The caller must call
 // close.
-func newTasks(leases Leases) *tasks {
+func newTasks(leases *client.Client) *tasks {
 	ctx, stop := context.WithCancel(context.Background())
 	return &tasks{leases: leases, ctx: ctx, stop: stop, byID: map[string]*task{}}
 }

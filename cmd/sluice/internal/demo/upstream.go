@@ -13,11 +13,6 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// Leases gives access to leases that a gateway has acquired. *client.Client implements it.
-type Leases interface {
-	Attach(leaseID string, ttl time.Duration) *client.Lease
-}
-
 // An Upstream is the API of the demo. It is an http.Handler. The caller must close it.
 type Upstream struct {
 	mux   *http.ServeMux
@@ -26,7 +21,7 @@ type Upstream struct {
 
 // NewUpstream returns an upstream whose tasks renew and release their leases through leases. The caller must close the upstream,
 // and keep leases usable until then.
-func NewUpstream(leases Leases) *Upstream {
+func NewUpstream(leases *client.Client) *Upstream {
 	u := &Upstream{mux: http.NewServeMux(), tasks: newTasks(leases)}
 	u.mux.HandleFunc("GET /{$}", index)
 	u.mux.HandleFunc("GET /verify", verify)

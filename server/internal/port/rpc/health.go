@@ -164,14 +164,20 @@ func (s *service) endReflection(srv any, stream grpc.ServerStream, info *grpc.St
 	if !strings.HasPrefix(info.FullMethod, "/grpc.reflection.") {
 		return handle(srv, stream)
 	}
+	return runUntilDraining(stream.Context(), s.draining, func() error { return handle(srv, stream) })
+}
+
+// runUntilDraining runs the handler of a stream in another goroutine, and returns its error. It doesn't
+// wait for the handler once draining is closed or the stream's token is removed.
+func runUntilDraining(ctx context.Context, draining <-chan struct{}, handle func() error) error {
 	ended := make(chan error, 1)
-	go func() { ended <- handle(srv, stream) }()
+	go func() { ended <- handle() }()
 	select {
 	case err := <-ended:
 		return err
-	case <-s.draining:
+	case <-draining:
 		return shuttingDown()
-	case err := <-securerpc.Revoked(stream.Context()):
+	case err := <-securerpc.Revoked(ctx):
 		return autherror.Status(err)
 	}
 }

@@ -12,8 +12,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/internal/secure/securerpc"
-	"github.com/overten/sluice/proto/autherror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -74,16 +72,7 @@ func (t *topologyServer) Watch(_ *sluicev1.WatchRequest, stream grpc.ServerStrea
 	defer beginStream(stream.Context(), t.log, "Watch").end(&err)
 	ctx, stop := context.WithCancel(stream.Context())
 	defer stop()
-	ended := make(chan error, 1)
-	go func() { ended <- t.follow(ctx, stream.Send) }()
-	select {
-	case err := <-ended:
-		return err
-	case <-t.draining:
-		return shuttingDown()
-	case err := <-securerpc.Revoked(ctx):
-		return autherror.Status(err)
-	}
+	return runUntilDraining(ctx, t.draining, func() error { return t.follow(ctx, stream.Send) })
 }
 
 // follow sends the topology now and at each change, until ctx ends or send fails. It sends nothing while the view is not known,
