@@ -161,11 +161,6 @@ func TestACallerThatGivesUpCancelsItsCall(t *testing.T) {
 	}
 }
 
-// countRetries counts the retries that a client reports.
-func countRetries(n *int) client.Option {
-	return client.WithObserver(client.Observer{Retried: func(context.Context, string, error) { *n++ }})
-}
-
 // Nothing was counted, so the client has no lease to look for, even after a denial.
 func TestACallThatAStreamDoesNotTakeIsSentAlone(t *testing.T) {
 	for name, prepare := range map[string]func(*fakelimiter.Limiter){

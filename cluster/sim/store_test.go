@@ -56,9 +56,8 @@ type engine interface {
 	keys() int
 	// tick sweeps a part of the table in worlds with meters, so that a full table gets room again.
 	tick()
-	// save returns the state of a partition as a disk has it, and load makes that the state again.
+	// save returns the state of a partition as a disk has it.
 	save(p limiter.PartitionID) []byte
-	load(p limiter.PartitionID, saved []byte, shift time.Duration, now limiter.Instant) error
 }
 
 // key is a client's key: number n of partition p.

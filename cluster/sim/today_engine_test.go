@@ -106,14 +106,6 @@ func (e todayEngine) saveLater(p partitionID) func() []byte {
 	return func() []byte { return c.AppendTo(nil) }
 }
 
-func (e todayEngine) load(p partitionID, saved []byte, shift time.Duration, now instant) error {
-	d, err := e.Decode(saved, nil, shift, limiter.Instant(now))
-	if err == nil {
-		e.Replace(limiter.PartitionID(p), d, limiter.Instant(now))
-	}
-	return err
-}
-
 // liveLeases returns the nonces of a key's live leases, without reservations.
 func (e todayEngine) liveLeases(k key, now instant) (nonces []uint64) {
 	state, _ := e.Inspect(todayKey(k), limiter.Instant(now))
