@@ -233,15 +233,6 @@ func (f *Limiter) Check(_ context.Context, req *sluicev1.CheckRequest) (*sluicev
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	d := f.decideLocked(req)
-	if req.GetExplain() && f.Decide == nil {
-		// The most windows that a tier can have, all alike.
-		for range 4 {
-			d.Windows = append(d.Windows, &sluicev1.WindowState{
-				Limit: d.Limit, PerMs: 60_000, Used: f.used, Remaining: d.Remaining,
-				ResetAfterMs: d.ResetAfterMs, RetryAfterMs: d.RetryAfterMs,
-			})
-		}
-	}
 	f.addMetersLocked(req, nil, d, d.GetAllowed())
 	setSubject(req, d, false)
 	return &sluicev1.CheckResponse{Decision: d}, nil

@@ -40,7 +40,7 @@ func newNode(f *Limiter, index int, opts ...grpc.ServerOption) *Node {
 	n.leave = sync.OnceFunc(func() { close(n.leaving) })
 	n.server = grpc.NewServer(append([]grpc.ServerOption{
 		grpc.WaitForHandlers(true), // so that nothing outlives a test
-		grpc.UnaryInterceptor(n.intercept), grpc.MaxRecvMsgSize(64 << 20),
+		grpc.UnaryInterceptor(n.intercept),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	}, opts...)...)
 	sluicev1.RegisterRateLimiterServiceServer(n.server, &service{f, n})
