@@ -153,7 +153,7 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 	}
 	defer c.acquires.Done()
 	sent := time.Now()
-	r.overtook, r.abort = new(bool), c.releasing.Done()
+	r.tellOvertook, r.abort = new(bool), c.releasing.Done()
 	res, e := a.send(ctx, r)
 	g := AllGrant{Granted: res.GetGranted(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(a.runs))}
 	if e == nil {
@@ -161,7 +161,7 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 			g.Each[i] = readGrant(result)
 		}
 		// Another try may have been granted, even for a single key: room can come free between the two decisions.
-		if *r.overtook && !g.Granted {
+		if *r.tellOvertook && !g.Granted {
 			a.freeLostRuns(ctx)
 		}
 		g.extendWait()

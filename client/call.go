@@ -35,8 +35,8 @@ type route struct {
 	// abort, unless it is nil, is closed when the call must fail because the client is being closed.
 	abort <-chan struct{}
 
-	// overtook, unless it is nil, gets whether an answer came while another try may have been carried out too.
-	overtook *bool
+	// tellOvertook, unless it is nil, gets whether an answer came while another try may have been carried out too.
+	tellOvertook *bool
 }
 
 // routeTo returns the route of a call that begins now.
@@ -53,8 +53,7 @@ func (c *Client) routeTo(ctx context.Context, partition int, timeout time.Durati
 // Calls of CheckAll, Acquire, AcquireAll and Release share a stream where possible, and method is used otherwise.
 func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Req, Res], req Req) (Res, *Error) {
 	p := c.newCall()
-	p.ctx, p.limit, p.abort = ctx, r.limit, r.abort
-	p.partition, p.once, p.budgeted = r.partition, r.once, r.budgeted
+	p.ctx, p.route = ctx, r
 	p.method = func(ctx context.Context, n *node) (any, *Error) {
 		res, e := send(ctx, n, method, req)
 		return res, e
@@ -72,8 +71,8 @@ func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Re
 	if isLookupPending(answer.res) {
 		p.repeatAfterLookup(answer, r.limit)
 	}
-	if r.overtook != nil {
-		*r.overtook = p.overtook
+	if r.tellOvertook != nil {
+		*r.tellOvertook = p.overtook
 	}
 	res, _ := answer.res.(Res)
 	return res, nil
@@ -90,11 +89,9 @@ func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Re
 //
 // Before it retries or gives up, a call may begin to wait for longer: see waiting.go.
 type pendingCall struct {
-	client    *Client
-	ctx       context.Context
-	limit     timeLimit
-	partition int             // of the key, or anywhere
-	abort     <-chan struct{} // as in a route
+	route
+	client *Client
+	ctx    context.Context
 
 	// What limit said when the caller last looked: see catchUp.
 	delay    time.Duration
@@ -108,9 +105,6 @@ type pendingCall struct {
 	unary  bool                                       // the request must not share a stream
 	shared *sharedRequest                             // what method sends, for a stream; may be nil
 	method func(context.Context, *node) (any, *Error) // makes a unary call; nil: the request is check
-
-	once     bool // each node is asked once at most
-	budgeted bool // retries take from the client's retryBudget
 
 	// reports has room for all that the first try sends. Later tries may find it full, and their reports are dropped:
 	// the caller has a timer of its own.

@@ -173,7 +173,7 @@ func (c *Client) connect(addresses []string) error {
 		}
 		n, err := c.membership.dial(address)
 		if err != nil {
-			_ = c.closeConnections()
+			_ = c.membership.close()
 			return fmt.Errorf("client: target %q: %w", address, err)
 		}
 		c.seeds = append(c.seeds, n)

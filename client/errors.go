@@ -38,8 +38,8 @@ var (
 	ErrClosed = errors.New("client: closed")
 
 	// ErrNotSettled matches (errors.Is) the error of Settle and SettleMeters if the cost or the meters do not count, and
-	// what was reserved stays counted: the lease had ended before, the reservation was lost in a crash, the limiter refused
-	// a name or a number, or not all nodes of the limiter can do it yet. A meter that was not reserved also fails
+	// what was reserved stays counted: the lease had ended before, the reservation was lost in a crash, or the limiter
+	// refused a name or a number. A meter that was not reserved also fails
 	// to count if the lease's tier was removed or the limiter's table is full. The slot is freed nonetheless, as by Release.
 	// It also matches if the lease was already settled with other amounts, which then stay counted.
 	ErrNotSettled = errors.New("client: the cost was not settled")
@@ -149,7 +149,7 @@ func readStatus(st *statuspb.Status) *Error { return readError(status.FromProto(
 // gateways. Otherwise it is the message of st.
 func (n *node) explain(st *status.Status) (message string, diagnosis error) {
 	switch message = st.Message(); {
-	case st.Code() == codes.Unavailable && n.names != nil && n.names.unknown.Load():
+	case st.Code() == codes.Unavailable && n.names.unknown.Load():
 		return "DNS has no address for " + n.address, address.ErrUnknownName
 	case st.Code() == codes.Unavailable:
 		return address.ExplainConnect(message), address.Diagnose(message)

@@ -204,28 +204,20 @@ func (d *denials) storeLasting(r *CheckRequest, out *Decision, s shortage) {
 	if r.unitsNeeded(s.meter) == 0 || s.wait <= 0 {
 		return
 	}
-	e := d.newLasting(r, s.meter, out.denialFor(s))
+	denial, now := out.denialFor(s), time.Now()
+	e := &lastingDenial{
+		deniedAnswer: deniedAnswer{denial, now.Add(denial.RetryAfter)},
+		key:          d.hash(r.counted()), tier: strings.Clone(r.tier()), quota: strings.Clone(r.Quota),
+		meter: s.meter, units: r.unitsNeeded(s.meter), known: now,
+	}
 	if !s.renewal.IsZero() { // nothing comes back before then, so smaller requests wait just as long
 		e.units = s.left + 1
 	}
-	d.putLasting(e)
-}
-
-func (d *denials) newLasting(r *CheckRequest, meter string, denial Decision) *lastingDenial {
-	now := time.Now()
-	return &lastingDenial{
-		deniedAnswer: deniedAnswer{denial, now.Add(denial.RetryAfter)},
-		key:          d.hash(r.counted()), tier: strings.Clone(r.tier()), quota: strings.Clone(r.Quota),
-		meter: meter, units: r.unitsNeeded(meter), known: now,
-	}
-}
-
-// putLasting stores e. If its set is full, the denial that was confirmed longest ago makes room.
-func (d *denials) putLasting(e *lastingDenial) {
 	d.lasting[e.key%denialSets].placeFor(e).Store(e)
 	raise(&d.lastingUntil, int64(e.passesAt.Sub(d.born)))
 }
 
+// placeFor returns where to store e. If the set is full, the denial that was confirmed longest ago makes room.
 func (s *lastingSet) placeFor(e *lastingDenial) (place *atomic.Pointer[lastingDenial]) {
 	var oldest time.Time // when the denial at place was confirmed; zero if the place is free
 	for i := range s {

@@ -34,10 +34,17 @@ const (
 func (c *Client) awaitLookup(ctx context.Context, n *node, req *CheckRequest, id idempotencyKey, limit *timeLimit, d *Decision) {
 	limit.startWaiting(lookupWait) // needs no ping: n has just responded, and gets this call anyway
 	left := limit.left(time.Now())
-	if left < minLookupTime || !n.enterLookup(ctx, left/2) {
+	if left < minLookupTime {
 		return
 	}
-	defer n.leaveLookup()
+	select {
+	case n.lookupCalls <- struct{}{}: // there is room among the node's maxLookupCalls
+		defer func() { <-n.lookupCalls }()
+	case <-time.After(left / 2):
+		return
+	case <-ctx.Done():
+		return
+	}
 	sent := time.Now()
 	ctx, cancel := context.WithDeadline(ctx, limit.deadline(sent))
 	defer cancel()
@@ -83,19 +90,3 @@ func (p *pendingCall) repeatAfterLookup(denial *report, limit timeLimit) {
 		p.overtook = true
 	}
 }
-
-// enterLookup waits up to patience for room among the node's maxLookupCalls. If it returns true, the
-// caller must call leaveLookup.
-func (n *node) enterLookup(ctx context.Context, patience time.Duration) bool {
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
-	select {
-	case n.lookupCalls <- struct{}{}:
-		return true
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return false
-}
-
-func (n *node) leaveLookup() { <-n.lookupCalls }

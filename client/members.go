@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dchest/siphash"
@@ -162,20 +161,4 @@ func readTopology(res *sluicev1.WatchResponse) (k0, k1 uint64, err error) {
 		return 0, 0, fmt.Errorf("routing_key: has %d bytes, must have 16", len(key))
 	}
 	return binary.LittleEndian.Uint64(key), binary.LittleEndian.Uint64(key[8:]), nil
-}
-
-// askHolders divides items by the nodes that hold their partitions in t, and calls ask for each part, all at the same time.
-// It blocks until all calls have returned. ask gets the items of one holder in their order, and the partition of the first. Items
-// whose holder is not known make one part together. partitionOf may return anywhere, and is called from several goroutines.
-func askHolders[T any](t *topology, items []T, partitionOf func(T) int, ask func(part []T, partition int)) {
-	parts := map[*node][]T{} // nil: any node
-	for _, item := range items {
-		holder := t.holder(partitionOf(item))
-		parts[holder] = append(parts[holder], item)
-	}
-	var calls sync.WaitGroup
-	for _, part := range parts {
-		calls.Go(func() { ask(part, partitionOf(part[0])) })
-	}
-	calls.Wait()
 }

@@ -197,12 +197,6 @@ func (n *node) noteAnswer(now time.Time) {
 // answeredSince reports whether the node has answered any call after t.
 func (n *node) answeredSince(t time.Time) bool { return n.answeredAt.Load() > int64(t.Sub(n.born)) }
 
-// takesSharedCalls reports whether calls other than checks should use a stream. Without a connection
-// they don't, because only a unary call's error says that it was never sent and so has taken no lease.
-func (n *node) takesSharedCalls() bool {
-	return n.is(connectivity.Ready)
-}
-
 // enqueue sends t by one of the node's streams, and does not wait. It starts a stream if need be, so the caller must not hold
 // n.mu. The fields call, node, begun, limit and wakeAt of t must be set. streams says how
 // many streams take turns, from 1 to maxStreams.

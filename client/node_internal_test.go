@@ -8,7 +8,7 @@ import (
 // If a miss and an answer coincide, the answer may find the miss counted and the node not yet avoided. The next answer
 // must end the avoidance all the same.
 func TestAnswerEndsAvoidanceWithoutMisses(t *testing.T) {
-	n := &node{born: time.Now()}
+	n := &node{names: newNames(), born: time.Now()}
 	n.avoidedUntil.Store(int64(time.Hour))
 	n.endAvoidance()
 	if !n.admit(time.Now()) {
@@ -22,7 +22,7 @@ func TestNodeThatAnswersOthersIsNotAvoided(t *testing.T) {
 	begun := time.Now()
 	now := begun.Add(maxTry)
 	for _, answers := range []bool{true, false} {
-		n := &node{born: begun}
+		n := &node{names: newNames(), born: begun}
 		if answers {
 			n.noteAnswer(begun.Add(minTry))
 		}

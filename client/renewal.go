@@ -206,11 +206,7 @@ func (c *Client) renewLeases() {
 		due, lost, timeout, nextAt := c.renewals.takeDue(time.Now())
 		c.reportLost(lost)
 		if len(due) > 0 {
-			askHolders(c.topology.Load(), due, func(s *slot) int { return s.partition }, func(part []*slot, partition int) {
-				r := c.routeTo(c.background, partition, timeout)
-				r.once = true
-				c.renew(part, r)
-			})
+			c.renewAtHolders(due, timeout)
 			continue
 		}
 		timer.Reset(time.Until(nextAt))
@@ -220,6 +216,23 @@ func (c *Client) renewLeases() {
 		case <-timer.C:
 		}
 	}
+}
+
+// renewAtHolders renews slots by one call for each node that holds some of their partitions, and waits for all calls.
+func (c *Client) renewAtHolders(slots []*slot, timeout time.Duration) {
+	top := c.topology.Load()
+	parts := map[*node][]*slot{} // nil: any node
+	for _, s := range slots {
+		holder := top.holder(s.partition)
+		parts[holder] = append(parts[holder], s)
+	}
+	var calls sync.WaitGroup
+	for _, part := range parts {
+		r := c.routeTo(c.background, part[0].partition, timeout)
+		r.once = true
+		calls.Go(func() { c.renew(part, r) })
+	}
+	calls.Wait()
 }
 
 // renew renews the leases of slots by one call, and blocks for the timeout of r at most. It notes for each slot whether that

@@ -91,11 +91,8 @@ func isIPAddress(target resolver.Target) bool {
 }
 
 // lookUpAgain asks for another lookup of the name, and does not wait for it. The lookup is made in the background, one
-// to five seconds after the last one at the earliest. For an IP address, or if n is nil, there is none.
+// to five seconds after the last one at the earliest. For an IP address there is none.
 func (n *names) lookUpAgain() {
-	if n == nil {
-		return
-	}
 	select {
 	case n.again <- struct{}{}:
 	default: // somebody has asked already

@@ -75,12 +75,6 @@ func (c *Client) closeWithin(settleFor time.Duration) error {
 	c.giveUp()
 	c.over.Store(true)
 	c.delays.close()
-	return c.closeConnections()
-}
-
-// closeConnections closes all connections, and returns the first error. Calls under way fail. Call it once, while none of the
-// client's goroutines is running.
-func (c *Client) closeConnections() error {
 	if err := c.membership.close(); err != nil {
 		return fmt.Errorf("client: %w", err)
 	}

@@ -8,7 +8,7 @@ import (
 // On a busy machine a timer may fire after the deadline of a try that could have got more time. The caller must get a
 // report all the same, as it waits for nothing else.
 func TestLateTimerStillSendsAReport(t *testing.T) {
-	n := &node{ctx: t.Context(), born: time.Now().Add(-time.Hour)}
+	n := &node{names: newNames(), ctx: t.Context(), born: time.Now().Add(-time.Hour)}
 	n.noteAnswer(time.Now())
 	p := &pendingCall{ctx: t.Context(), reports: make(chan *report, reportsBuffered)}
 	begun := time.Now().Add(-time.Second)

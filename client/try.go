@@ -165,9 +165,10 @@ func (p *pendingCall) startTry(now time.Time) bool {
 	return true
 }
 
-// mayShare reports whether a try at n can go on a stream.
+// mayShare reports whether a try at n can go on a stream. Calls other than checks need a connection for that,
+// because only a unary call's error says that it was never sent and so has taken no lease.
 func (p *pendingCall) mayShare(n *node) bool {
-	return !p.unary && !n.noStream.Load() && (p.shared == nil || n.takesSharedCalls())
+	return !p.unary && !n.noStream.Load() && (p.shared == nil || n.is(connectivity.Ready))
 }
 
 // dueOf returns when another node is asked too if n, which is asked now, has not answered. That is after a third of the time

@@ -29,8 +29,8 @@ type UsageResult struct {
 // same order, one for each organization. An organization that is invalid, or whose usage can't be
 // read, fails alone: check the Err of each result.
 //
-// Usage sends one request for each 1,000 organizations. It tries the next node if one is unavailable,
-// overloaded or too old, or hasn't responded in half of the remaining time. It tries each node once.
+// Usage sends one request for each 1,000 organizations. It tries the next node if one is unavailable
+// or overloaded, or hasn't responded in half of the remaining time. It tries each node once.
 // Each request has [DefaultUsageTimeout] for all its tries. Use [WithCallTimeout] to change that, and
 // a deadline on ctx to limit the whole call.
 //
