@@ -21,7 +21,7 @@ func newDecoder() *yamlfile.Decoder {
 		MaxProblems: maxProblems,
 		Elsewhere:   map[string]string{"time_zone": "put time_zone in a tier or a listed key, next to its windows"},
 		// Within the directory any name may be a raw key in the wrong place.
-		ShowUnknown: func(path, name string) bool { return !strings.HasPrefix(path, "keys[") && showable(name) },
+		ShowUnknown: func(path, name string) bool { return !strings.HasPrefix(path, "keys[") && Showable(name) },
 	}
 }
 
@@ -29,10 +29,10 @@ func newDecoder() *yamlfile.Decoder {
 // -, with at most one short number.
 var wordLike = regexp.MustCompile(`^[A-Za-z][a-z_-]{0,19}[0-9]{0,4}[a-z_-]{0,4}$`)
 
-// showable reports whether an error may repeat a name from the file. Somebody may have put a raw key in the
-// place of a name. So it refuses what does not look like a word, or looks like a secret key; errors then name
-// the position instead.
-func showable(name string) bool {
+// Showable reports whether an error or a log may repeat a name from a file or a caller. Somebody may have put
+// a raw key in the place of a name. So it refuses what does not look like a word, or looks like a secret key;
+// errors then name the position instead.
+func Showable(name string) bool {
 	lower := strings.ToLower(name)
 	return wordLike.MatchString(name) && !strings.HasPrefix(lower, "sk_") && !strings.HasPrefix(lower, "sk-")
 }
@@ -42,7 +42,7 @@ func showable(name string) bool {
 func namedField(f field, i int) (name *yaml.Node, entry field) {
 	name = f.Value.Content[2*i]
 	entry = field{Value: f.Value.Content[2*i+1], Line: name.Line, Path: yamlfile.Index(f.Path, i)}
-	if name.Kind == yaml.ScalarNode && showable(name.Value) {
+	if name.Kind == yaml.ScalarNode && Showable(name.Value) {
 		entry.Path = yamlfile.Join(f.Path, name.Value)
 	}
 	return name, entry

@@ -115,7 +115,7 @@ func (b *builder) path(f field) string {
 	switch path = strings.TrimSpace(path); {
 	case ok && path == "":
 		b.Report(f, "must be the path of a file")
-	case len(path) >= minSecret && !strings.ContainsAny(path, `./\`) && !showable(path): // later errors would print it
+	case len(path) >= minSecret && !strings.ContainsAny(path, `./\`) && !Showable(path): // later errors would print it
 		b.Report(f, "looks like a secret, not a path: put the secret in a file. If this is a file name, start it with ./")
 	}
 	return path

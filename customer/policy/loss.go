@@ -67,7 +67,3 @@ func (p *Policy) Lost(before *Policy) (all []Loss) {
 
 // hasOwnDefault reports whether the policy would have a default tier after a restart.
 func (p *Policy) hasOwnDefault() bool { return p.defaultTier != nil && p.keptDefaultUsed == nil }
-
-// Showable reports whether a log may repeat a tier's name that came from a caller or a file. It is false for
-// what may be an API key in the wrong place.
-func Showable(name string) bool { return showable(name) }

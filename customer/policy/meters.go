@@ -33,7 +33,7 @@ func (p *Policy) MeterBounds() map[string]limiter.Window { return maps.Clone(p.m
 
 // ShowMeter returns what an error calls the meter of that name: "meter tokens", but "a meter" if the name may be a key in the wrong place.
 func ShowMeter(name string) string {
-	if showable(name) {
+	if Showable(name) {
 		return "meter " + name
 	}
 	return "a meter"

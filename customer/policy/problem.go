@@ -13,14 +13,7 @@ import (
 const maxProblems = 20
 
 // A Problem is one thing that is wrong in a policy file.
-type Problem struct {
-	Line  int    // from 1; 0 when it concerns the file as a whole
-	Field string // dotted path, as tiers.free.windows[0].limit; empty when it concerns no field
-	Text  string // what must be, and what is
-}
-
-// String returns the problem on one line: where it is, and what is wrong.
-func (p Problem) String() string { return yamlfile.Problem(p).String() }
+type Problem = yamlfile.Problem
 
 // An Error lists what is wrong in a policy file, sorted by line. It never holds text that could be a raw key.
 type Error struct {
@@ -48,10 +41,7 @@ func (e *Error) Error() string {
 
 // errorOf returns the problems that d has found, sorted by line. The result is never nil, even without any, and has no Path.
 func errorOf(d *yamlfile.Decoder) *Error {
-	e := &Error{Omitted: d.Omitted}
-	for _, p := range d.Problems {
-		e.Problems = append(e.Problems, Problem(p))
-	}
+	e := &Error{Problems: slices.Clone(d.Problems), Omitted: d.Omitted}
 	slices.SortStableFunc(e.Problems, func(a, b Problem) int { return cmp.Compare(a.Line, b.Line) })
 	return e
 }

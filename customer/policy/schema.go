@@ -146,7 +146,7 @@ func (b *builder) tierName(f field) string {
 	}
 	hint := ""
 	for tier := range b.declared {
-		if strings.EqualFold(tier, strings.TrimSpace(name)) && showable(tier) {
+		if strings.EqualFold(tier, strings.TrimSpace(name)) && Showable(tier) {
 			hint = ": write " + tier
 		}
 	}
