@@ -105,9 +105,6 @@ func (g *Guard) Reloads() (applied, refused uint64) {
 	return g.files.applied.Load(), g.files.refused.Load()
 }
 
-// Server returns the server's side of TLS on a connection that a caller opened. The port must be encrypted.
-func (g *Guard) Server(raw net.Conn) *tls.Conn { return tls.Server(raw, g.TLS()) }
-
 // TLS returns the configuration for the port's server, nil for plain text. Each new connection uses the newest
 // certificate and authorities.
 func (g *Guard) TLS() *tls.Config {

@@ -128,7 +128,7 @@ func handshake(t *testing.T, g *secure.Guard, with *tls.Config) (*tls.Connection
 	with.ServerName = "node.test"
 	client := tls.Client(theirs, with)
 	go func() { _ = client.Handshake() }()
-	server := g.Server(ours)
+	server := tls.Server(ours, g.TLS())
 	err := server.Handshake()
 	state := server.ConnectionState()
 	return &state, &ends{server, client}, err

@@ -105,7 +105,7 @@ func TestNoReloadBringsAnAuthorityToBothSides(t *testing.T) {
 			config := a.Client(&pair)
 			config.ServerName = "node.test"
 			go func() { _, _ = io.Copy(io.Discard, tls.Client(theirs, config)) }()
-			return g.Server(ours).Handshake()
+			return tls.Server(ours, g.TLS()).Handshake()
 		}
 
 		bundle(t, nodes, a, b)

@@ -95,7 +95,7 @@ func (s *serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthI
 			return raw, c, err
 		}
 	}
-	conn := s.guard.Server(raw)
+	conn := tls.Server(raw, s.guard.TLS())
 	if err := conn.HandshakeContext(ctx); err != nil {
 		s.guard.ReportHandshake(raw.RemoteAddr().String(), err.Error())
 		if s.guard.Nodes {

@@ -96,11 +96,7 @@ func (a *Authority) IssueTo(p Pair, d time.Duration, names ...string) {
 func (a *Authority) IssueChainTo(p Pair, d time.Duration, names ...string) {
 	a.t.Helper()
 	a.IssueTo(p, d, names...)
-	leaf, err := os.ReadFile(p.Cert)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	Write(a.t, p.Cert, append(leaf, block("CERTIFICATE", a.cert.Raw)...))
+	Copy(a.t, p.Cert, p.Cert, a.File)
 }
 
 // IssueFrom writes a new pair, signed by a, to the files of p. It is valid from now+from to now+to, for servers and clients, for

@@ -56,6 +56,13 @@ func Below(c net.Conn) net.Conn {
 	return c
 }
 
+// HasHungUp reports whether the client of a request has closed its connection. ctx is the request's. That ends only once net/http has read
+// the end of the connection, which is later than a node decides: so HasHungUp also asks the system, for a connection from Listen.
+// It does not block.
+func HasHungUp(ctx context.Context) bool {
+	return ctx.Err() != nil || IsClosedByClient(ConnOf(ctx))
+}
+
 // ConnOf returns what the connection of a request was made of, given the request's context. It
 // returns nil if the connection is not from Listen.
 func ConnOf(ctx context.Context) net.Conn {
