@@ -96,6 +96,8 @@ class DeferredRequest(SluiceError):
 # The statuses that mean that nothing was decided. After all others the same call would fail again.
 UNDECIDED = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "ABORTED", "INTERNAL", "UNKNOWN", "DATA_LOSS"})
 
+_STATUS_NAMES = {code.value[0]: code.name for code in grpc.StatusCode}
+
 # The contract's codes for statuses without details, as proxies send them.
 _CODES = {
     "INVALID_ARGUMENT": "invalid_request",
@@ -162,7 +164,7 @@ def incomplete(method: str) -> Undecided:
 
 def from_status(status: status_pb2.Status) -> SluiceError:
     """Returns the error for a status that is not OK."""
-    name = _status_name(status.code)
+    name = _STATUS_NAMES.get(status.code, "UNKNOWN")
     code = _CODES.get(name, "internal_error")
     for detail in status.details:
         info = error_details_pb2.ErrorInfo()
@@ -184,10 +186,3 @@ def from_call(call: Any) -> tuple[SluiceError, bool]:
             return from_status(status_pb2.Status.FromString(value)), True
     code = call.code() or grpc.StatusCode.UNKNOWN
     return from_status(status_pb2.Status(code=code.value[0], message=_explain(call.details() or "no details"))), False
-
-
-def _status_name(number: int) -> str:
-    for code in grpc.StatusCode:
-        if code.value[0] == number:
-            return code.name
-    return "UNKNOWN"

@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 import grpc
 
-from .client import Sluice, SyncSluice
+from .client import Sluice, SyncSluice, _Client
 from .credentials import Credentials
 from .engine import Engines
 from .v1 import liveness_pb2, usage_pb2
@@ -240,10 +240,19 @@ class _Answered:
         pass
 
 
-class _Fake:
+class _Fake(_Client):
     """What a test does with the limiter."""
 
-    _memory: _Limiter
+    def __init__(
+        self,
+        limit: int | None = None,
+        *,
+        meters: Mapping[str, int] | None = None,
+        fail: Literal["closed", "open"] = "closed",
+    ) -> None:
+        super().__init__(_TARGET, fail=fail)
+        self._memory = _Limiter(limit, meters)
+        self._engines = Engines(_TARGET, self._memory, _TIMEOUT, _DENIED_KEYS)
 
     @property
     def used(self) -> Counter[str]:
@@ -279,28 +288,6 @@ class FakeSluice(_Fake, Sluice):
     `usage` reports the limits and counts of the key that equals an organization's ID, as monthly windows.
     """
 
-    def __init__(
-        self,
-        limit: int | None = None,
-        *,
-        meters: Mapping[str, int] | None = None,
-        fail: Literal["closed", "open"] = "closed",
-    ) -> None:
-        super().__init__(_TARGET, fail=fail)
-        self._memory = _Limiter(limit, meters)
-        self._engines = Engines(_TARGET, self._memory, _TIMEOUT, _DENIED_KEYS)
-
 
 class FakeSyncSluice(_Fake, SyncSluice):
     """The same as FakeSluice, for threads."""
-
-    def __init__(
-        self,
-        limit: int | None = None,
-        *,
-        meters: Mapping[str, int] | None = None,
-        fail: Literal["closed", "open"] = "closed",
-    ) -> None:
-        super().__init__(_TARGET, fail=fail)
-        self._memory = _Limiter(limit, meters)
-        self._engines = Engines(_TARGET, self._memory, _TIMEOUT, _DENIED_KEYS)

@@ -330,10 +330,6 @@ class Leases:
     async def _release(self, slot: Slot) -> None:
         await self._releases.send(slot.release())
 
-    async def _ask(self, method: str, request: Any, timeout: float) -> Any:
-        deadline = Deadline(self._nodes.delays, time.monotonic(), timeout)
-        return await result_of(Call(self._nodes, method, request, deadline).future)
-
     # Acquisitions whose answers were lost
 
     async def _attempt(self, run: pb.AcquireRequest, deadline: Deadline) -> int:
@@ -383,8 +379,9 @@ class Leases:
         self._forget(run, orphan)
 
     async def _free_once(self, again: pb.AcquireRequest, orphan: _Orphan, meters: dict[str, int]) -> bool:
+        deadline = Deadline(self._nodes.delays, time.monotonic(), _SETTLE_TIMEOUT)
         try:
-            answer = await self._ask("Acquire", again, _SETTLE_TIMEOUT)
+            answer = await result_of(Call(self._nodes, "Acquire", again, deadline).future)
         except SluiceError as error:
             return error.status == "FAILED_PRECONDITION"  # only this proves that the lease has ended
         if answer.reason == pb.REASON_LOOKUP_PENDING:
