@@ -76,6 +76,7 @@ class Try:
         self.node, self.request, self.timeout, self.metadata = node, request, timeout, dict(metadata)
         self._code: grpc.StatusCode | None = None
         self._result: Any = None
+        self._details = "told to fail"
         self._status: status_pb2.Status | None = None
         self._ended: Future[None] = Future()
 
@@ -100,6 +101,11 @@ class Try:
             self._status = status_pb2.Status(code=code.value[0], message=message_of_node) if message_of_node else None
             self._ended.set_result(None)
 
+    def fail(self, code: grpc.StatusCode, details: str) -> None:
+        """Ends with an error of gRPC itself. Unlike a node's error, it has no status in its metadata."""
+        self._details = details
+        self.end(code)
+
     def respond(self, response: Any) -> None:
         self._result = response
         self.end(grpc.StatusCode.OK)
@@ -114,7 +120,7 @@ class Try:
         return self._result
 
     def details(self) -> str:
-        return "told to fail"
+        return self._details
 
     def trailing_metadata(self) -> list[tuple[str, bytes]]:
         return [("grpc-status-details-bin", self._status.SerializeToString())] if self._status else []

@@ -44,7 +44,7 @@ def echo(sent: Try) -> None:
 
 
 def wrong_port(sent: Try) -> None:
-    sent.end(StatusCode.UNIMPLEMENTED, "unknown service sluice.v1.UsageService")
+    sent.fail(StatusCode.UNIMPLEMENTED, "unknown service sluice.v1.UsageService")
 
 
 def down(sent: Try) -> None:
