@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-"github.com/tidwall/gjson"
+	"github.com/tidwall/gjson"
 )
 
 // A value is the text of one valid JSON value, without surrounding white space. The zero value stands
