@@ -27,8 +27,8 @@ rehearse: bin/clients/sluice bin/tools/sluice-base ## Upgrade, scale and evict r
 	cd bench && $(GO) run ./cmd/siege rehearse -binary $(CURDIR)/$< -previous $(CURDIR)/bin/tools/sluice-base $(ARGS)
 
 .PHONY: compatible
-compatible: ## Check backward compatibility with the latest release
-	cd deploy/check && $(GO) run ./compatible $(BASE)
+compatible: bin/tools/buf ## Check backward compatibility with the latest release
+	cd deploy/check && PATH="$(CURDIR)/bin/tools:$$PATH" $(GO) run ./compatible $(BASE)
 	$(MAKE) sim-versions SEEDS=200
 
 # List what the binary of BASE has, for make compatible. Run it, and commit the list, when BASE changes.

@@ -62,8 +62,8 @@ KUBE      := $(shell sed -n 's/^kubeVersion: ">=\(.*\)\.0-0"$$/\1/p' deploy/char
 HELM_ARGS := --kube-version $(KUBE) ../chart
 
 .PHONY: test-deploy
-test-deploy: test-alerts test-image test-chart test-helm test-schemas test-databases test-guide ## Test the Helm chart, manifests, image, dashboard, alerts and SQL
-	$(CHECK) $(GO) test -vet=off -count 1 ./compatible
+test-deploy: bin/tools/buf test-alerts test-image test-chart test-helm test-schemas test-databases test-guide ## Test the Helm chart, manifests, image, dashboard, alerts and SQL
+	$(CHECK) PATH="$(CURDIR)/bin/tools:$$PATH" $(GO) test -vet=off -count 1 ./compatible
 
 # Lint and render the chart with each sample of values, into bin/deploy, and run real nodes as its pods. Test what make dist packs,
 # and follow the manual's upgrade, rollback and restore with real packages. The tests with real nodes mostly wait, so five run at a time.

@@ -1,5 +1,5 @@
 // Command compatible fails for each thing that users of the latest release rely on, and that this
-// checkout has removed or changed. Run it in deploy/check:
+// checkout has removed or changed. Run it in deploy/check, with buf in PATH:
 //
 //	go run ./compatible COMMIT
 //	go run ./compatible -record COMMIT
