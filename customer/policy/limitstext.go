@@ -133,7 +133,9 @@ func parseWindow(s string, number int) (w limiter.Window, err error) {
 		return w, badLimits("window %d is a calendar window, which only the policy can have: name a tier instead", number)
 	}
 	// ParsePeriod also takes signs, fractions and shorter units, which have no place in a name.
-	if w.Per, ok = ParsePeriod(per); !ok || strings.Trim(per, "0123456789dhms") != "" {
+	// Nor has a leading zero in a number of days, which the Go client rejects too.
+	paddedDays := len(per) > len("0d") && per[0] == '0' && strings.HasSuffix(per, "d")
+	if w.Per, ok = ParsePeriod(per); !ok || paddedDays || strings.Trim(per, "0123456789dhms") != "" {
 		return w, badLimits("the period of window %d must be whole numbers with their units, as 90s, 1h30m or 30d", number)
 	}
 	if w.Per < limiter.MinPer || w.Per > limiter.MaxPer {
