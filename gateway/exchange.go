@@ -71,12 +71,12 @@ func (x *exchange) inspect() {
 
 // showUsage responds with the caller's usage. It takes the place of asking and forwarding.
 func (x *exchange) showUsage() {
-	usage := readUsage(&x.in, x.match)
-	x.match, x.decision = usage.match, usage.decision
-	verdict := admit.Local(&admit.Request{}, usage.report.tightest)
+	m, d, report, rejected := readUsage(&x.in, x.match)
+	x.match, x.decision = m, d
+	verdict := admit.Local(&admit.Request{}, report.tightest)
 	x.out.begin(&verdict, true)
 	x.abortIfClientLeft()
-	x.out.sendUsage(&usage.report, usage.rejection)
+	x.out.sendUsage(&report, rejected)
 }
 
 func (x *exchange) abortIfClientLeft() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/logging/throttle"
+	"github.com/overten/sluice/internal/process/tick"
 	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 )
 
@@ -20,15 +21,7 @@ const (
 // then apply the wrong rules for routes, organizations and uploads.
 func (r *Reporter) ComparePolicies(ctx context.Context, g *Gateway) {
 	check := policyCheck{gateway: g}
-	timer := time.NewTimer(reportEvery)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
-		timer.Reset(compareEvery)
+	for interval := reportEvery; tick.Wait(ctx, interval); interval = compareEvery {
 		if rules := g.rules.Load(); !rules.LimitingOff {
 			if nodes, ok := r.nodesFingerprint(ctx); ok {
 				check.compare(rules.Policy, nodes, time.Now())

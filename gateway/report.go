@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/internal/process/tick"
 	"github.com/overten/sluice/internal/secure"
 	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -61,14 +62,7 @@ func (r *Reporter) ClientOption() client.Option {
 
 // Run reports the problems of g until ctx ends.
 func (r *Reporter) Run(ctx context.Context, g *Gateway) {
-	tick := time.NewTicker(reportEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range tick.Every(ctx, reportEvery) {
 		settings := g.rules.Load().Policy.KeyLookup()
 		for _, p := range g.LookupStatus().Diagnose() {
 			r.send(ctx, &gatewayv1.ReportProblemRequest{
@@ -95,14 +89,7 @@ func (r *Reporter) send(ctx context.Context, report *gatewayv1.ReportProblemRequ
 
 // RunCredentials reports the faults in the conditions that inspect returns, until ctx ends.
 func (r *Reporter) RunCredentials(ctx context.Context, inspect func() []secure.Condition) {
-	tick := time.NewTicker(inspectEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range tick.Every(ctx, inspectEvery) {
 		texts := map[secure.FaultKind][]string{} // a node keeps one report of each kind
 		for _, s := range secure.Summarize(inspect()) {
 			texts[s.Kind] = append(texts[s.Kind], s.Text)

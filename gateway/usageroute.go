@@ -41,29 +41,21 @@ func (out *responder) allowUsagePreflight() {
 	out.answer(http.StatusNoContent, nil)
 }
 
-// A usageResult is a caller's usage, or the reason why it isn't shown. match and decision are like
-// the results of ask.
-type usageResult struct {
-	report    usageReport
-	rejection *rejection
-	match     match
-	decision  decision
+// A usageReader asks the nodes for a caller's usage. A call may name only a few meters, so it may make several.
+type usageReader struct {
+	inquiry inquiry
+	report  usageReport
 }
 
-// readUsage asks the nodes for the caller's usage.
-func readUsage(in *request, m match) usageResult {
+// readUsage returns the caller's usage, or the reason why it isn't shown. The match and the decision
+// are like the results of ask.
+func readUsage(in *request, m match) (match, decision, usageReport, *rejection) {
 	r := usageReader{inquiry: inquiry{in: in, match: m}, report: usageReport{Exact: true}}
 	rejected := r.read()
 	if rejected != nil {
 		r.report = usageReport{}
 	}
-	return usageResult{r.report, rejected, r.inquiry.match, r.inquiry.result}
-}
-
-// A usageReader is the work of readUsage. A call may name only a few meters, so it may make several.
-type usageReader struct {
-	inquiry inquiry
-	report  usageReport
+	return r.inquiry.match, r.inquiry.result, r.report, rejected
 }
 
 func (r *usageReader) read() *rejection {
