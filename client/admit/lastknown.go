@@ -14,6 +14,7 @@ const LastKnownKeys = 50_000
 
 // A LastKnown remembers the last decision about each key, so that responses without a decision can
 // have rate-limit headers too. It keeps only hashes of keys, and is safe for concurrent use.
+// A nil *LastKnown remembers nothing.
 type LastKnown struct {
 	seed maphash.Seed
 	half int // entries in each of the two maps
@@ -56,6 +57,9 @@ func (l *LastKnown) numbers(key counter, limit uint32, d client.Decision, now ti
 }
 
 func (l *LastKnown) find(key counter) (k known, ok bool) {
+	if l == nil {
+		return k, false
+	}
 	id := maphash.Comparable(l.seed, key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -67,6 +71,9 @@ func (l *LastKnown) find(key counter) (k known, ok bool) {
 
 // keep remembers k for key. It may forget older entries.
 func (l *LastKnown) keep(key counter, k known) {
+	if l == nil {
+		return
+	}
 	id := maphash.Comparable(l.seed, key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
