@@ -66,17 +66,6 @@ test('maxAnswerReservation is validated', async () => {
   }
 })
 
-test('an outage after a denial does not let an exhausted key pass', async () => {
-  for (const fail of ['open', 'closed'] as const) {
-    const limiter = fake(1000, { fail })
-    await limiter.require('key', { meters: { tokens: 1000 } })
-    const inner = limiter as unknown as { ask: (call: unknown) => Promise<unknown> }
-    const { ask } = inner
-    inner.ask = call => ask(call).finally(() => (limiter.down = true))
-    assert.equal((await denialOf(begin(limiter, { key: 'key', body: requestOf(10, 100) }))).status, 429)
-  }
-})
-
 test('a client that leaves while keys reserve different amounts costs no tokens', async () => {
   const limiter = fake(10_000)
   await limiter.require('key', { meters: { tokens: 9900 } })

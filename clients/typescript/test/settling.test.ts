@@ -80,6 +80,7 @@ class Rig {
 
   private readonly send = (method: string, request: Request, _ms: number, _id: string, done: (error: object | null, response?: object) => void) => {
     if (method === 'Release') this.releases.push(request.leaseId)
+    if (method === 'Acquire') this.acquisitions.push(request as unknown as Run)
     if (method === 'AcquireAll') this.acquisitions.push(...(request.runs as Run[]))
     const down = { code: 14, details: 'not ready', metadata: { get: () => [] } }
     queueMicrotask(() => (this.isDown ? done(down) : done(null, this.respond(method, request))))
@@ -92,12 +93,12 @@ class Rig {
       if (request.meters) this.tokens.set(request.leaseId, request.meters.tokens)
       return { released: true, metersSettled: true }
     }
-    const results = request.runs.map(() => {
+    const grant = () => {
       const leaseId = `lease-${this.tokens.size}`
       this.tokens.set(leaseId, 32_000)
       return { ...allowed, granted: true, leaseId, expiresInMs: 30_000, decision: { ...allowed, meters: { tokens: allowed } } }
-    })
-    return { granted: true, results }
+    }
+    return method === 'Acquire' ? grant() : { granted: true, results: request.runs.map(grant) }
   }
 
   async wait(ms: number): Promise<void> {
