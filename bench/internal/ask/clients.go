@@ -1,7 +1,6 @@
 package ask
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/go-redis/redis_rate/v10"
