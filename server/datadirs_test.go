@@ -23,6 +23,7 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/limiter"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/internal/port/rpc"
 )
@@ -204,6 +205,8 @@ var (
 // returned later than want, by the time elapsed.
 func compareFields(fields []string, want, got proto.Message, elapsed time.Duration) (differences []string) {
 	const tolerance = 10_000 // in milliseconds, because the release ran on the real clock
+	sortLeases(want)
+	sortLeases(got)
 	wanted, found := make(map[string]any), make(map[string]any)
 	flatten(wanted, fields, "", want.ProtoReflect())
 	flatten(found, fields, "", got.ProtoReflect())
@@ -224,6 +227,14 @@ func compareFields(fields []string, want, got proto.Message, elapsed time.Durati
 		}
 	}
 	return differences
+}
+
+// sortLeases orders an inspected key's leases by run. Nodes order them by their age in milliseconds,
+// so two leases of the same millisecond can change places between calls.
+func sortLeases(response proto.Message) {
+	if inspected, ok := response.(*adminv1.InspectResponse); ok {
+		slices.SortFunc(inspected.Leases, func(a, b *adminv1.Lease) int { return strings.Compare(a.RunId, b.RunId) })
+	}
 }
 
 // flatten adds the named fields of m to values, by their paths. Unsigned numbers become int64.
