@@ -179,7 +179,7 @@ func TestALostLeaseEndsAllOfAJob(t *testing.T) {
 }
 
 func TestAProgramThatIgnoresTheSignalIsKilled(t *testing.T) {
-	t.Parallel()
+	// This test runs alone, because its job reaps all children of this process.
 	cmd := exec.Command("sh", "-c", "(trap '' TERM; "+worker+"); echo done")
 	r, w, err := os.Pipe()
 	if err != nil {
