@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net/http"
 	"os"
 	"os/signal"
 	"testing"
@@ -22,5 +23,7 @@ func TestMain(m *testing.M) {
 	if signal.Ignored(os.Interrupt) {
 		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
 	}
+	// Closing an httptest.Server closes idle connections of the default transport, which can fail a parallel test's request.
+	http.DefaultClient.Transport = http.DefaultTransport.(*http.Transport).Clone()
 	gossiptest.VerifyTestMain(m)
 }
