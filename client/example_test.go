@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"net/http"
+	"net/http/httptest"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -30,14 +31,15 @@ func dial() (c *client.Client, stop func()) {
 // A process has one client for all its requests.
 func Example() {
 	ctx := context.Background()
-	c, err := client.New("127.0.0.1:7070")
-	if err != nil {
-		log.Fatal(err)
-	}
+	c, stop := dial() // in your program: client.New("127.0.0.1:7070")
+	defer stop()
 	defer c.Shutdown(ctx)
 	if err := c.Ready(ctx); err != nil {
 		log.Fatal(err) // a wrong address or token
 	}
+	fmt.Println("a node accepts this client")
+	// Output:
+	// a node accepts this client
 }
 
 func Example_check() {
@@ -86,15 +88,19 @@ func Example_failPolicy() {
 
 // A middleware asks for each request, and answers those that are denied.
 func Example_httplimit() {
-	c, err := client.New("127.0.0.1:7070")
-	if err != nil {
-		log.Fatal(err)
-	}
+	c, stop := dial()
+	defer stop()
 	limit, err := httplimit.New(c, httplimit.Config{Key: httplimit.Bearer("sk_live_")})
 	if err != nil {
 		log.Fatal(err)
 	}
-	log.Fatal(http.ListenAndServe("127.0.0.1:8080", limit(http.DefaultServeMux)))
+	handler := limit(http.DefaultServeMux) // pass it to http.ListenAndServe
+
+	w := httptest.NewRecorder()
+	handler.ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
+	fmt.Println("without a key:", w.Code)
+	// Output:
+	// without a key: 401
 }
 
 // A run holds one of its key's slots until the function returns.

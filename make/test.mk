@@ -32,11 +32,11 @@ lint: bin/tools/golangci-lint bin/tools/buf deadcode ## Lint the Go code and the
 	cd bench && $(GO) vet ./...
 	bin/tools/buf lint
 
-# An example without output is only compiled, so it doesn't count. A function that only another module calls needs a test here.
+# A function that only another module calls needs a test here.
 .PHONY: deadcode
 deadcode: bin/tools/deadcode ## Fail if no program and no test reaches a function
 	$< -test -tags gateways,promtool,python,java,databases ./... > bin/deadcode.txt
-	@! grep -v 'unreachable func: Example' bin/deadcode.txt
+	@! grep . bin/deadcode.txt
 
 # The detector finds nothing in what one goroutine does alone: the machine of cluster/ownership, and each simulation of
 # cluster/sim. Tests of other packages run the same code in many goroutines.

@@ -6,17 +6,35 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/httplimit"
+	"github.com/overten/sluice/client/internal/fakelimiter"
 )
 
-// A whole gateway, and its test at the limit, are in client/example.
-func ExampleNew() {
-	limiter, err := client.New("127.0.0.1:7070")
+// dial stands for client.New("127.0.0.1:7070"): it connects to a limiter in memory, which allows 10 units.
+func dial() (c *client.Client, stop func()) {
+	limiter, end := fakelimiter.Serve()
+	c, err := client.New(fakelimiter.Target, client.WithTimeout(time.Minute), client.WithDialOptions(limiter.DialOption()))
 	if err != nil {
 		log.Fatal(err)
 	}
+	return c, func() { c.Close(); end() }
+}
+
+// show prints the status of a GET with an API key, and how many requests the key has left.
+func show(handler http.Handler, path string) {
+	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
+	r.Header.Set("Authorization", "Bearer sk_live_example")
+	handler.ServeHTTP(w, r)
+	fmt.Println(path, w.Code, w.Header().Values("X-RateLimit-Remaining"))
+}
+
+// A whole gateway, and its test at the limit, are in client/example.
+func ExampleNew() {
+	limiter, stop := dial()
+	defer stop()
 	limit, err := httplimit.New(limiter, httplimit.Config{
 		Key: httplimit.Bearer("sk_live_"),
 		Run: func(r *http.Request) bool { return r.Method == http.MethodPost && r.URL.Path == "/excel/generate" },
@@ -25,16 +43,18 @@ func ExampleNew() {
 		log.Fatal(err)
 	}
 	api := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello") })
-	log.Fatal(http.ListenAndServe("127.0.0.1:8080", limit(api)))
+	handler := limit(api) // pass it to http.ListenAndServe
+
+	show(handler, "/")
+	// Output:
+	// / 200 [9]
 }
 
 // Each key has a limit of its own for reports, beside that for all requests: its tier has a meter of that name. Health checks
 // have no key and no limit, so they go around the middleware.
 func ExampleConfig_routes() {
-	limiter, err := client.New("127.0.0.1:7070")
-	if err != nil {
-		log.Fatal(err)
-	}
+	limiter, stop := dial()
+	defer stop()
 	limit, err := httplimit.New(limiter, httplimit.Config{
 		Key: httplimit.Bearer("sk_live_"),
 		Meters: func(r *http.Request) client.Meters {
@@ -51,7 +71,12 @@ func ExampleConfig_routes() {
 	mux := http.NewServeMux()
 	mux.Handle("/", limit(api))
 	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
-	log.Fatal(http.ListenAndServe("127.0.0.1:8080", mux))
+
+	show(mux, "/reports")
+	show(mux, "/healthz")
+	// Output:
+	// /reports 200 [9]
+	// /healthz 200 []
 }
 
 // A handler that answers at once and goes on working keeps the run's slot by a lease of its own.
