@@ -68,7 +68,9 @@ func TestANodeSaysWhatIsWrongWithItsDisk(t *testing.T) {
 		a := c.start("a", keepIn(dir), withAdmin)
 		c.pass(10 * time.Minute)
 		said := func(what string) func() bool {
-			return func() bool { return strings.Contains(strings.Join(a.Cluster().Reporter().Status().Problems, "; "), what) }
+			return func() bool {
+				return strings.Contains(strings.Join(a.Cluster().Reporter().Status().Problems, "; "), what)
+			}
 		}
 		data := filepath.Join(dir, "a")
 		if err := os.Rename(data, data+".away"); err != nil {

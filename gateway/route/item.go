@@ -53,26 +53,26 @@ func (o *Owner) addKey(key keyname.Item) keyname.Item {
 
 // valueIn returns the value of a header, a query parameter or a path variable, or "" if there is none. It
 // returns false if upstreams could differ over the value.
-func (part Part) valueIn(req *http.Request) (value string, ok bool) {
+func (p Part) valueIn(req *http.Request) (value string, ok bool) {
 	var values []string
 	switch {
-	case part.Kind == ByPath:
-		values = []string{part.Variable.In(req.URL.EscapedPath())}
-	case part.Kind == ByQuery:
-		for raw := range httptext.QueryValues(req.URL.RawQuery, part.Name) {
+	case p.Kind == ByPath:
+		values = []string{p.Variable.In(req.URL.EscapedPath())}
+	case p.Kind == ByQuery:
+		for raw := range httptext.QueryValues(req.URL.RawQuery, p.Name) {
 			decoded, err := url.QueryUnescape(raw)
 			if err != nil {
 				return "", false
 			}
 			values = append(values, decoded)
 		}
-	case strings.EqualFold(part.Name, "Host"): // net/http keeps it apart from the other headers
+	case strings.EqualFold(p.Name, "Host"): // net/http keeps it apart from the other headers
 		values = []string{strings.ToLower(req.Host)}
 	default:
-		values = slices.Collect(httptext.HeaderValues(req.Header, part.Name))
+		values = slices.Collect(httptext.HeaderValues(req.Header, p.Name))
 	}
 	for i, v := range values {
-		if v = strings.TrimSpace(v); part.Normalize {
+		if v = strings.TrimSpace(v); p.Normalize {
 			v = normalized(v)
 		}
 		if i > 0 && v != value {

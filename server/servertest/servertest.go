@@ -59,6 +59,8 @@ func ServeGRPC(t testing.TB, lis net.Listener, p *policy.Policy, lookups lookup.
 	go func() { served <- port.Serve(lis) }()
 	t.Cleanup(func() {
 		_ = port.Shutdown(context.Background())
-		<-served
+		if err := <-served; err != nil {
+			t.Error(err)
+		}
 	})
 }

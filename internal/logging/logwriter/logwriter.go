@@ -207,9 +207,9 @@ func (w *Writer) next(buffer []byte) (lines []byte, closing bool) {
 		close(w.flushed)
 		w.flushed, w.lagging = nil, false
 	}
-	lines = append(buffer[:0], w.queue.Next(n)...)
-	w.writing, w.ahead = countLines(lines), max(w.ahead-n, 0)
-	return lines, w.closing
+	buffer = append(buffer[:0], w.queue.Next(n)...)
+	w.writing, w.ahead = countLines(buffer), max(w.ahead-n, 0)
+	return buffer, w.closing
 }
 
 func (w *Writer) write(lines []byte) {
