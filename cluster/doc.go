@@ -21,6 +21,4 @@
 //
 // A Node does nothing for operators itself. Its [Reporter] describes it (status*.go), package operator sends queries to the
 // members, and each member's responder handles its share (responder*.go).
-//
-// This package belongs to the implementation and may change without notice.
 package cluster

@@ -1,4 +1,4 @@
-// Command example is a gateway with limits, runs and an error body of its own. Its test needs no node.
+// Command example is an HTTP server with limits, runs and an error body of its own. Its test needs no node.
 package main
 
 import (

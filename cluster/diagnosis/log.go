@@ -6,8 +6,6 @@
 // one rule: an incident with the same subject has one line a minute.
 //
 // testdata/logged.txt says for each warning and error of a node where sluice status shows it, or why it needn't.
-//
-// This package belongs to the implementation and may change without notice.
 package diagnosis
 
 import (

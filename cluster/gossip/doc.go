@@ -20,6 +20,4 @@
 //     are refused too: their messages cannot even be read.
 //
 // After Leave a process cannot join again: the node must start a new one.
-//
-// This package belongs to the implementation and may change without notice.
 package gossip

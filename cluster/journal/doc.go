@@ -35,6 +35,4 @@
 //	the wall clock was set back           hits count for longer; if it was set forward, for less long
 //
 // ReadBackup checks a copy of a directory without loading it, and Backup.Restore puts it in place.
-//
-// This package belongs to the implementation and may change without notice.
 package journal

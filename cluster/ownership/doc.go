@@ -77,6 +77,4 @@
 //   - cluster/peer/doc.go explains how messages are transported, and how nodes of different
 //     releases work together.
 //   - cluster/sim/testdata has scripted scenarios that show the protocol step by step.
-//
-// This package belongs to the implementation and may change without notice.
 package ownership

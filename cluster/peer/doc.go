@@ -78,6 +78,4 @@
 // that a node announces in its hello. Nodes must use the new feature only while no member lacks the
 // ability. An older node may still join later, and it loses its copy of a partition if it gets a
 // kind of change or lease that it doesn't know. So states and changes must stay readable for it.
-//
-// This package belongs to the implementation and may change without notice.
 package peer

@@ -91,6 +91,4 @@
 //	trace                  the last lines of what happened
 //
 // The stories in testdata are scripts of single clusters, with what happens in them: see TestStories.
-//
-// This package belongs to the implementation and may change without notice.
 package sim

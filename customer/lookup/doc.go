@@ -40,6 +40,4 @@
 //
 // A shard's lock comes before those of the queue, the member index and health. None is held during a
 // request.
-//
-// This package belongs to the implementation and may change without notice.
 package lookup

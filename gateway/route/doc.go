@@ -1,4 +1,5 @@
-// Package route turns a request and a customer's plan into the limits that the request must fit.
+// Package route defines the gateway's routes, and turns a request and a customer's plan into the
+// request's cost and the limits that it must fit.
 //
 // It uses no network, clock or client, so the gateway, sluice gateway check and sluice inspect --also
 // all get the same results from it.

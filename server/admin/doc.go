@@ -5,6 +5,4 @@
 // writes their answers into the response. It makes no decisions and stores nothing.
 //
 // Some requests contain API keys. They are hashed at once, and appear in no log and no error.
-//
-// This package belongs to the implementation and may change without notice.
 package admin

@@ -20,6 +20,4 @@
 //     level, its second below that, and so on.
 //   - A rule is a limit at a level. It counts for requests with as many entries as there are levels above it.
 //   - The path of a rule names its levels from the outside in, as path_/cart*.user.
-//
-// This package belongs to the implementation and may change without notice.
 package envoyrules

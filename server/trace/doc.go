@@ -12,6 +12,4 @@
 // Only this package imports OpenTelemetry. Packages rpc and cluster declare the interfaces that they need, which are
 // nil if the node does not trace. A goroutine sends the spans in batches. If the collector is slow or down the spans
 // are dropped, and no decision waits.
-//
-// This package belongs to the implementation and may change without notice.
 package trace

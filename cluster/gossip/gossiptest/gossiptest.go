@@ -1,7 +1,5 @@
 // Package gossiptest has a network in memory for tests of gossiping nodes, and looks for goroutines
 // that those tests leave behind.
-//
-// This package belongs to the implementation and may change without notice.
 package gossiptest
 
 import (

@@ -1,7 +1,5 @@
 // Package health decides from every node's status whether a cluster is healthy, and puts the result
 // into words. The commands and the status page both use it.
-//
-// This package belongs to the implementation and may change without notice.
 package health
 
 import (
