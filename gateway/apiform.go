@@ -10,7 +10,6 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/admit"
-	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/tokens"
 	"github.com/overten/sluice/gateway/route"
@@ -18,9 +17,9 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// A modelFormat is the foreignAPI of one request on a route with API. It writes errors and limits in
-// the format of OpenAI or Anthropic.
-type modelFormat struct {
+// A foreignAPI presents the errors and limits of one request as the clients of OpenAI or Anthropic
+// expect them, instead of in the contract's format.
+type foreignAPI struct {
 	rule     *route.Rule
 	tiers    [2]*limiter.Tier // of the key and its organization; nil if unknown
 	refusals map[contract.Code]config.Refusal
@@ -31,25 +30,24 @@ type modelFormat struct {
 }
 
 // foreignAPIOf returns the API of the request's route, or nil if the route has none.
-func foreignAPIOf(m *match, refusals map[contract.Code]config.Refusal) foreignAPI {
+func foreignAPIOf(m *match, refusals map[contract.Code]config.Refusal) *foreignAPI {
 	if m.rule.API == "" {
 		return nil
 	}
-	f := &modelFormat{rule: m.rule, refusals: refusals}
+	f := &foreignAPI{rule: m.rule, refusals: refusals}
 	if c := &m.caller; !c.standIn {
 		f.tiers = [...]*limiter.Tier{c.Tier, c.Shared.Tier}
 	}
 	return f
 }
 
-func (*modelFormat) isError(body []byte) bool { return modelapi.IsError(body) }
-
 // between returns a random time from least to most, so that clients do not all come back at once.
 func between(least, most time.Duration) time.Duration { return least + rand.N(most-least) }
 
-// writeError keeps status, except that the error of the sync ceiling gets 504. The configuration's
-// Refusals may replace the message.
-func (f *modelFormat) writeError(w http.ResponseWriter, e contract.Error, status int, awaitsLookup bool) int {
+// writeError writes e to w, and returns the status that it has written. That is status, except that the
+// error of the sync ceiling gets 504. The configuration's Refusals may replace the message.
+// awaitsLookup says that e only tells the client to retry after its key's lookup.
+func (f *foreignAPI) writeError(w http.ResponseWriter, e contract.Error, status int, awaitsLookup bool) int {
 	if e.Code == contract.SyncTimeoutUpgradeAsync { // clients repeat a 408, and the model would work in vain again
 		status, e.Message = http.StatusGatewayTimeout, "The model did not begin its answer in time. Please ask for a stream, or for a shorter answer."
 		w.Header().Set(contract.HeaderShouldRetry, "false")
@@ -73,15 +71,16 @@ func (w withStatus) WriteHeader(int) { w.ResponseWriter.WriteHeader(w.status) }
 
 // retryAfter returns a random 1 to 10 s for service_unavailable, and for rate_limit_exceeded if wait
 // is 0. Otherwise it returns wait.
-func (*modelFormat) retryAfter(code contract.Code, wait time.Duration) time.Duration {
+func (*foreignAPI) retryAfter(code contract.Code, wait time.Duration) time.Duration {
 	if code == contract.ServiceUnavailable || code == contract.RateLimitExceeded && wait == 0 {
 		return between(time.Second, 10*time.Second)
 	}
 	return wait
 }
 
-// explainLimit also sets f.deniedUnit, for the error's body.
-func (f *modelFormat) explainLimit(s admit.Shortage) (string, time.Duration) {
+// explainLimit returns the message and the wait for a request that the window s has denied. It also
+// sets f.deniedUnit, for the error's body.
+func (f *foreignAPI) explainLimit(s admit.Shortage) (string, time.Duration) {
 	switch f.deniedUnit = s.Unit; s.Unit {
 	case f.rule.Usage, f.rule.PlainUsage, f.model.Tokens:
 		f.deniedUnit = "tokens"
@@ -95,7 +94,7 @@ func (f *modelFormat) explainLimit(s admit.Shortage) (string, time.Duration) {
 	return message, s.RetryAfter
 }
 
-func (f *modelFormat) limitMessage(s admit.Shortage) string {
+func (f *foreignAPI) limitMessage(s admit.Shortage) string {
 	used := fmt.Sprintf("%d used", s.Used-s.Reserved)
 	if s.Reserved > 0 {
 		used += fmt.Sprintf(", %d reserved by requests in progress", s.Reserved)
@@ -126,7 +125,7 @@ func whoseLimit(subject client.Subject) string {
 
 // periodOf returns the period of the window s as the policy has it, or 0 if that is unknown. A
 // request without meters isn't told the period, so it is that of the caller's window with this limit.
-func (f *modelFormat) periodOf(s admit.Shortage) (per time.Duration) {
+func (f *foreignAPI) periodOf(s admit.Shortage) (per time.Duration) {
 	if s.Per > 0 {
 		return policyPeriod(s.WindowState)
 	}
@@ -170,7 +169,8 @@ func waitText(wait time.Duration) string {
 	return fmt.Sprintf("%dd %dh", hours/24, hours%24)
 }
 
-func (f *modelFormat) setLimits(h http.Header, limits admit.Limits, windows []client.WindowState, now time.Time) {
+// setLimits sets the API's rate-limit headers in h. windows are those of the decision behind limits.
+func (f *foreignAPI) setLimits(h http.Header, limits admit.Limits, windows []client.WindowState, now time.Time) {
 	// Clients compare these headers with real tokens, so a plain meter wins over a weighted one.
 	m := tightestMeter(limits, f.rule.PlainUsage, f.model.Tokens)
 	if f.rule.PlainUsage == "" && m == nil {

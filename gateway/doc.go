@@ -21,9 +21,8 @@
 //
 // # Routes to AI models
 //
-// extension.go declares the two interfaces through which these routes change a request's handling.
-// modelroute.go implements inspector, as an adapter for package tokens. apiform.go implements
-// foreignAPI, with the errors and headers of OpenAI and Anthropic.
+// These routes add two things to a request. apiform.go has the errors and headers of OpenAI and
+// Anthropic. An inspector (inspector.go) reads the bodies, and modelroute.go implements it with package tokens.
 //
 // # Other files
 //

@@ -13,14 +13,16 @@ import (
 // Proxies send these request headers to tell an upstream who the client is and what it asked for. From a client
 // they are forged. The names have the form that httptext.PlainName returns.
 var (
-	proxyHeaders = []string{
-		"forwarded", "x-forwarded", "x-rewrite-url", "x-host", "x-scheme", "x-url-scheme", "x-https", "front-end-https", "fastly-ssl",
-		"remote-addr", "x-remote-addr", "x-remote-ip", "x-real-port", "x-originating-ip", "x-proxyuser-ip",
-		"x-appengine-user-ip", "x-azure-clientip", "x-azure-socketip",
-		"client-cert", "client-cert-chain", "x-client-cert", "remote-user", "x-remote-user", "x-webauth-user",
-	}
-	proxyHeaderPrefixes = []string{
-		"x-forwarded-", "x-original-", "x-ssl-", "ssl-client-", "x-auth-request-", "x-envoy-", "x-arr-", "cf-", "cloudfront-",
+	proxyHeaders = httptext.HeaderSet{
+		Names: []string{
+			"forwarded", "x-forwarded", "x-rewrite-url", "x-host", "x-scheme", "x-url-scheme", "x-https", "front-end-https", "fastly-ssl",
+			"remote-addr", "x-remote-addr", "x-remote-ip", "x-real-port", "x-originating-ip", "x-proxyuser-ip",
+			"x-appengine-user-ip", "x-azure-clientip", "x-azure-socketip",
+			"client-cert", "client-cert-chain", "x-client-cert", "remote-user", "x-remote-user", "x-webauth-user",
+		},
+		Prefixes: []string{
+			"x-forwarded-", "x-original-", "x-ssl-", "ssl-client-", "x-auth-request-", "x-envoy-", "x-arr-", "cf-", "cloudfront-",
+		},
 	}
 	// Such as those of True-Client-IP and X-Vercel-Forwarded-For.
 	proxyHeaderSuffixes = []string{"client-ip", "real-ip", "connecting-ip", "forwarded-for", "forwarded-host", "forwarded-proto"}
@@ -29,8 +31,7 @@ var (
 // fromProxy reports whether only a proxy may set the request header name. name must have the form that httptext.PlainName
 // returns.
 func fromProxy(name string) bool {
-	return slices.Contains(proxyHeaders, name) ||
-		slices.ContainsFunc(proxyHeaderPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) ||
+	return proxyHeaders.Has(name) ||
 		slices.ContainsFunc(proxyHeaderSuffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }
 

@@ -43,7 +43,7 @@ func numbersToShow(r *rules, m *match, verdict *admit.Verdict, now time.Time) ad
 
 // limitHeaders returns the headers about limits that replace any of the upstream's: those about
 // meters, and all limits in the format of api unless that is nil. d is the decision behind limits.
-func limitHeaders(api foreignAPI, limits admit.Limits, d client.Decision, now time.Time) http.Header {
+func limitHeaders(api *foreignAPI, limits admit.Limits, d client.Decision, now time.Time) http.Header {
 	if api == nil && len(limits.Meters) == 0 {
 		return nil
 	}

@@ -16,8 +16,8 @@ type match struct {
 	// rejection is the error that the request gets even if its limits allow it. nil: it is forwarded.
 	rejection *contract.Error
 
-	// These are zero on a plain route: see extension.go.
-	api       foreignAPI
+	// These are zero on a plain route.
+	api       *foreignAPI
 	inspector inspector
 	reading   reading
 }

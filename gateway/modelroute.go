@@ -103,8 +103,8 @@ func (m *modelCall) read(conn *response) reading {
 	if read.Buffered {
 		in.http.Body = http.NoBody
 	}
-	if format, ok := m.match.api.(*modelFormat); ok && read.Refusal == nil {
-		format.weighted, format.model = m.call.Weighted(), m.call.ModelMeters()
+	if api := m.match.api; api != nil && read.Refusal == nil {
+		api.weighted, api.model = m.call.Weighted(), m.call.ModelMeters()
 	}
 	return reading{bytes: int64(read.Bytes), rejection: read.Refusal}
 }

@@ -18,26 +18,17 @@ const (
 )
 
 // ComparePolicies warns while the nodes have another policy than g, until ctx ends. The gateway may
-// then apply the wrong rules for routes, organizations and uploads.
+// then apply the wrong rules for routes, organizations and uploads. It asks one node, because sluice status
+// shows whether the nodes agree with each other.
 func (r *Reporter) ComparePolicies(ctx context.Context, g *Gateway) {
 	check := policyCheck{gateway: g}
 	for interval := reportEvery; tick.Wait(ctx, interval); interval = compareEvery {
 		if rules := g.rules.Load(); !rules.LimitingOff {
-			if nodes, ok := r.nodesFingerprint(ctx); ok {
-				check.compare(rules.Policy, nodes, time.Now())
+			if res := callNode(ctx, r, gatewayv1.GatewayServiceClient.GetPolicy, new(gatewayv1.GetPolicyRequest)); res != nil {
+				check.compare(rules.Policy, res.GetFingerprint(), time.Now())
 			}
 		}
 	}
-}
-
-// nodesFingerprint returns the fingerprint of one node's policy, or false if no node tells it. sluice
-// status shows whether the nodes agree with each other.
-func (r *Reporter) nodesFingerprint(ctx context.Context) (fingerprint string, ok bool) {
-	r.call(ctx, func(ctx context.Context, node gatewayv1.GatewayServiceClient) {
-		res, err := node.GetPolicy(ctx, new(gatewayv1.GetPolicyRequest))
-		fingerprint, ok = res.GetFingerprint(), err == nil
-	})
-	return fingerprint, ok
 }
 
 // A policyCheck decides when a difference between two policies is worth a warning: at once if they

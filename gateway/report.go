@@ -65,7 +65,7 @@ func (r *Reporter) Run(ctx context.Context, g *Gateway) {
 	for range tick.Every(ctx, reportEvery) {
 		settings := g.rules.Load().Policy.KeyLookup()
 		for _, p := range g.LookupStatus().Diagnose() {
-			r.send(ctx, &gatewayv1.ReportProblemRequest{
+			callNode(ctx, r, gatewayv1.GatewayServiceClient.ReportProblem, &gatewayv1.ReportProblemRequest{
 				Gateway: r.Name, Kind: reportedKinds[p.Kind], Text: strings.ToValidUTF8(p.Text, "?"),
 				UseDefaultTier: settings != nil && settings.UseDefaultTier && p.Kind != lookup.UnknownStatus,
 			})
@@ -73,18 +73,19 @@ func (r *Reporter) Run(ctx context.Context, g *Gateway) {
 	}
 }
 
-// call calls the node that the client watches, if there is one.
-func (r *Reporter) call(ctx context.Context, do func(context.Context, gatewayv1.GatewayServiceClient)) {
-	if conn := r.conn.Load(); conn != nil {
-		ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-		defer cancel()
-		do(ctx, gatewayv1.NewGatewayServiceClient(conn))
+// callNode calls a method of the node that the client watches. It returns nil if there is no such
+// node or the call fails. Every call is repeated soon, and a problem is in the gateway's own log too.
+func callNode[Req, Res any](
+	ctx context.Context, r *Reporter, method func(gatewayv1.GatewayServiceClient, context.Context, Req, ...grpc.CallOption) (*Res, error), req Req,
+) *Res {
+	conn := r.conn.Load()
+	if conn == nil {
+		return nil
 	}
-}
-
-// send ignores errors. The problem is in the gateway's own log and metrics, and the report is repeated soon.
-func (r *Reporter) send(ctx context.Context, report *gatewayv1.ReportProblemRequest) {
-	r.call(ctx, func(ctx context.Context, node gatewayv1.GatewayServiceClient) { _, _ = node.ReportProblem(ctx, report) })
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	res, _ := method(gatewayv1.NewGatewayServiceClient(conn), ctx, req)
+	return res
 }
 
 // RunCredentials reports the faults in the conditions that inspect returns, until ctx ends.
@@ -95,17 +96,11 @@ func (r *Reporter) RunCredentials(ctx context.Context, inspect func() []secure.C
 			texts[s.Kind] = append(texts[s.Kind], s.Text)
 		}
 		for kind, all := range texts {
-			r.sendFault(ctx, kind, strings.Join(all, "; "))
+			callNode(ctx, r, gatewayv1.GatewayServiceClient.ReportCredentials, &gatewayv1.ReportCredentialsRequest{
+				Gateway: r.Name, Fault: reportedFaults[kind], Text: strings.ToValidUTF8(strings.Join(all, "; "), "?"),
+			})
 		}
 	}
-}
-
-// sendFault ignores errors, as send does.
-func (r *Reporter) sendFault(ctx context.Context, kind secure.FaultKind, text string) {
-	report := &gatewayv1.ReportCredentialsRequest{Gateway: r.Name, Fault: reportedFaults[kind], Text: strings.ToValidUTF8(text, "?")}
-	r.call(ctx, func(ctx context.Context, node gatewayv1.GatewayServiceClient) {
-		_, _ = node.ReportCredentials(ctx, report)
-	})
 }
 
 // LookupFiles returns the state of the token and the CA for key lookups, or nil if the policy has no key_lookup.

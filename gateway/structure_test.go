@@ -47,7 +47,7 @@ func TestPlainRequestMeetsNoTokenAccounting(t *testing.T) {
 			t.Fatal(err)
 		}
 		if word := accounting.Find(code); word != nil {
-			t.Errorf("%s mentions %q: put that code behind an interface of extension.go", file[1], word)
+			t.Errorf("%s mentions %q: put that code behind foreignAPI or inspector", file[1], word)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/internal/decompress"
@@ -72,7 +73,7 @@ func upstreamError(code contract.Code) contract.Error {
 }
 
 // unavailableWait returns the time for a Retry-After that the upstream has left out.
-func unavailableWait(api foreignAPI) time.Duration {
+func unavailableWait(api *foreignAPI) time.Duration {
 	if api != nil {
 		return api.retryAfter(contract.ServiceUnavailable, 0)
 	}
@@ -104,7 +105,7 @@ func (f *forwarding) mayPass(res *http.Response) (bool, error) {
 	case anyFormat:
 		return true, nil
 	case f.match.api != nil:
-		return f.match.api.isError(text), nil
+		return modelapi.IsError(text), nil
 	}
 	body, ok := contract.ParseBody(text)
 	return ok && fits(body.Error, res.StatusCode), nil

@@ -73,7 +73,9 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	}
 	d.addresses(m.Get("limiter"), &c.Limiter)
 	c.TargetOnly = d.Bool(m.Get("target_only"))
-	d.failPolicy(m.Get("fail"), &c.Fail)
+	if d.choice(m.Get("fail"), "closed", "open") {
+		c.Fail = client.FailOpen
+	}
 	c.Allowance = d.allowance(m.Get("allowance"))
 	d.duration(m.Get("timeout"), &c.Timeout)
 	c.HasTimeout = m.Get("timeout").Given()
@@ -186,23 +188,6 @@ func (d *decoder) refusals(f field, c *Config) {
 			c.Refusals = map[contract.Code]Refusal{}
 		}
 		c.Refusals[contract.Code(code)] = own
-	}
-}
-
-// failPolicy stores client.FailOpen or client.FailClosed in *p, for the word open or closed in f. If f is absent, *p stays. It
-// also stays if f has any other value, which is reported as a problem.
-func (d *decoder) failPolicy(f field, p *client.Policy) {
-	var name string
-	if !d.text(f, &name) {
-		return
-	}
-	switch name {
-	case client.FailOpen.String():
-		*p = client.FailOpen
-	case client.FailClosed.String():
-		*p = client.FailClosed
-	default:
-		d.Report(f, "must be open or closed, is %q", name)
 	}
 }
 

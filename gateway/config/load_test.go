@@ -167,7 +167,7 @@ func TestLoadConfigRefuses(t *testing.T) {
 		{"unlimited run", "routes:\n- pattern: /x\n  run: true\n  unlimited: true", "line 4: routes[0].unlimited: a route with run cannot be unlimited"},
 		{"limiter empty", "limiter:", "line 1: limiter: must be text, is empty"},
 		{"fail", "fail: shut", `line 1: fail: must be open or closed, is "shut"`},
-		{"fail as YAML's no", "fail: false", "line 1: fail: must be text, is true or false"},
+		{"fail as YAML's no", "fail: false", "line 1: fail: must be open or closed, is false"},
 		{"timeout without a unit", "timeout: 50", "line 1: timeout: must be a duration with a unit"},
 		{"a number in quotes", "allowance: {total: '08'}", "line 1: allowance.total: must be a whole number from 1 to 1000000, without quotes"},
 		{"an allowance of nothing", "allowance: {total: 0}", "line 1: allowance.total: must be a whole number from 1 to 1000000"},

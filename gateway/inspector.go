@@ -3,37 +3,18 @@ package gateway
 import (
 	"io"
 	"net/http"
-	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// Some routes extend how a request is handled, through the two interfaces in this file. Both are nil
-// on a plain route, so you can skip every branch that tests api or inspector when you follow a
-// plain request.
-
-// A foreignAPI presents errors and limits as the clients of another vendor's API expect them, instead
-// of in the contract's format. foreignAPIOf returns one for a request on a route with API.
-type foreignAPI interface {
-	// setLimits sets the API's rate-limit headers in h. windows are those of the decision behind limits.
-	setLimits(h http.Header, limits admit.Limits, windows []client.WindowState, now time.Time)
-	// explainLimit returns the message and the wait for a request that the window s has denied.
-	explainLimit(s admit.Shortage) (message string, wait time.Duration)
-	// retryAfter returns the time for Retry-After where a plain route would send wait. 0 means none.
-	retryAfter(code contract.Code, wait time.Duration) time.Duration
-	// writeError writes e to w, usually with status, and returns the status that it has written.
-	// awaitsLookup says that e only tells the client to retry after its key's lookup.
-	writeError(w http.ResponseWriter, e contract.Error, status int, awaitsLookup bool) int
-	// isError reports whether body is an error in the API's format.
-	isError(body []byte) bool
-}
-
 // An inspector reads the bodies of a request and its response to find out what the request uses,
 // where that isn't a fixed cost. inspectorOf returns one for a POST on a route with Usage.
 //
 // If the request is rejected, only count, describe and close are sure to be called.
+//
+// It is nil on a plain route, so you can skip every branch that tests it when you follow a plain request.
 type inspector interface {
 	// read reads as much of the request's body as it needs. conn is the client's writer.
 	read(conn *response) reading
