@@ -59,11 +59,11 @@ RACE_VIRTUAL := $(addprefix race-virtual-,$(RACE_SPLIT))
 race-real:
 	@$(RACE) -timeout 20m $(filter-out $(addprefix $(shell $(GO) list -m)/,$(RACE_SPLIT)),$(RACE_PACKAGES))
 	@set -e; for dir in $(RACE_SPLIT); do \
-		virtual=$$($(GO) run make/bubbletests.go $$dir); $(RACE) -timeout 20m -skip "$$virtual" ./$$dir; \
+		virtual=$$($(GO) run -C deploy/check ./bubbletests $(CURDIR)/$$dir); $(RACE) -timeout 20m -skip "$$virtual" ./$$dir; \
 	done
 race-virtual: $(RACE_VIRTUAL)
 $(RACE_VIRTUAL): race-virtual-%:
-	@virtual=$$($(GO) run make/bubbletests.go $*) && $(RACE) -timeout 60m -run "$$virtual" ./$*
+	@virtual=$$($(GO) run -C deploy/check ./bubbletests $(CURDIR)/$*) && $(RACE) -timeout 60m -run "$$virtual" ./$*
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZ (default 30s)

@@ -1,9 +1,7 @@
-//go:build ignore
-
 // Bubbletests prints a pattern for go test's -run or -skip. It matches the tests in a folder that
 // run in virtual time: those that enter a synctest bubble, directly or through helper functions.
 //
-// Usage: go run bubbletests.go FOLDER
+// Usage: go run ./bubbletests FOLDER
 package main
 
 import (
