@@ -49,7 +49,8 @@ func (c *policyCheck) compare(own *policy.Policy, nodes string, now time.Time) {
 			"or enforce the organization's limit for keys with limits of their own, and it enforces max_body only when a node decides a request: " +
 			"set policy in the gateway's --config file to the nodes' policy file")
 	default:
-		log.Warn("the nodes use a different policy than this gateway: set policy in the gateway's --config file to the nodes' policy file",
+		log.Warn("the nodes use a different policy than this gateway: "+
+			"make sure that the nodes' --policy and the policy in the gateway's --config file are the same version of one file",
 			"policy", own.Fingerprint(), "nodes_policy", nodes)
 	}
 }
