@@ -18,7 +18,7 @@ import (
 const loggedList = "testdata/logged.txt"
 
 // notOfANode matches the source files that sluice serve doesn't run.
-var notOfANode = regexp.MustCompile(`_test\.go$|/testdata/|^cmd/sluice/internal/((servecmd/)?(gateway|demo)|callcmd/acquire|clitest/)`)
+var notOfANode = regexp.MustCompile(`_test\.go$|/testdata/|^server/servertest/|^cmd/sluice/internal/((servecmd/)?(gateway|demo)|callcmd/acquire|clitest/)`)
 
 // A node must not log a lasting condition while sluice status calls it healthy.
 func TestEveryWarningIsInTheStatusOrHasAReason(t *testing.T) {
