@@ -135,5 +135,6 @@ func (c *Client) dial(last *Response) (*grpc.ClientConn, error) {
 func sleepWhileConnected(ctx context.Context, conn *grpc.ClientConn, d time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
+	conn.WaitForStateChange(ctx, connectivity.Connecting) // gRPC uses a new connection before it reports it as ready
 	conn.WaitForStateChange(ctx, connectivity.Ready)
 }
