@@ -200,7 +200,7 @@ func (f *Limiter) runBefore(ctx context.Context, method string, req proto.Messag
 // f.Decide is set, that does all of this instead. f.mu must be locked.
 func (f *Limiter) decideLocked(req *sluicev1.CheckRequest) *sluicev1.Decision {
 	if f.Decide != nil {
-		return f.Decide(req)
+		return proto.CloneOf(f.Decide(req)) // callers complete it, and a test may return one value to all
 	}
 	cost := costOf(req)
 	d := &sluicev1.Decision{Limit: f.Units, Remaining: f.Units - min(f.used, f.Units), Exactness: sluicev1.Exactness_EXACTNESS_EXACT}
