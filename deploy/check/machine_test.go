@@ -20,7 +20,8 @@ type machine struct {
 }
 
 // systemctl follows the node's unit. A start succeeds once the node has opened its ports, and fails if the
-// process exits before that.
+// process exits before that. A starting node executes itself again, and may look like a zombie in /proc
+// meanwhile, so the start asks for its child process instead.
 const systemctl = `#!/bin/bash
 is_running() { [ -s "$ROOT/pid" ] && grep -qs '^State:.[^Z]' "/proc/$(cat "$ROOT/pid")/status"; }
 if [ "$1" != start ] && is_running; then
@@ -32,7 +33,7 @@ rm -f "$ROOT/pid"
 env $(grep -v '^#' "$ROOT/etc/sluice/env") "$ROOT/usr/bin/sluice" serve >>"$ROOT/log" 2>&1 </dev/null &
 echo $! >"$ROOT/pid"
 until (: <>"/dev/tcp/${SLUICE_ADMIN/://}") 2>/dev/null; do
-  is_running || { echo "Job for sluice.service failed" >&2; exit 1; }
+  kill -0 $! 2>/dev/null || { echo "Job for sluice.service failed" >&2; exit 1; }
   sleep 0.05
 done
 `
