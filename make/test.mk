@@ -63,7 +63,7 @@ race-real:
 	done
 race-virtual: $(RACE_VIRTUAL)
 $(RACE_VIRTUAL): race-virtual-%:
-	@virtual=$$($(GO) run -C deploy/check ./bubbletests $(CURDIR)/$*) && $(RACE) -timeout 90m -run "$$virtual" ./$*
+	@virtual=$$($(GO) run -C deploy/check ./bubbletests $(CURDIR)/$*) && $(RACE) -timeout 60m -run "$$virtual" ./$*
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZ (default 30s)
