@@ -35,7 +35,7 @@ type route struct {
 	// abort, unless it is nil, is closed when the call must fail because the client is being closed.
 	abort <-chan struct{}
 
-	// tellOvertook, unless it is nil, gets whether an answer came while another try may have been carried out too.
+	// If tellOvertook is not nil, it is set to whether a node may also have executed another attempt.
 	tellOvertook *bool
 }
 

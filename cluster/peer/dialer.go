@@ -163,7 +163,7 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 	return true, cmp.Or(raw.mismatch(), err)
 }
 
-// startProbes sends probes on the connection for frames, if this node has probes.
+// startProbes starts the probes that detect a slow peer. Only the frame stream carries them.
 func (d *dialer) startProbes(ctx context.Context, conn *grpc.ClientConn, h *peerv1.Hello) {
 	if t := d.node.transport; d.kind == frameStream && t.Probes != nil {
 		t.goroutines.Go(func() { d.node.probes.run(ctx, conn, h.GetBoot()) })

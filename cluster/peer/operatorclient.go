@@ -50,7 +50,7 @@ func (queryConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.Ca
 	return nil, errors.ErrUnsupported
 }
 
-// operatorClient returns a client for questions to another node.
+// operatorClient returns a gRPC client for admin queries to the named node.
 func (t *Transport) operatorClient(name string) peerv1.PeerServiceClient {
 	return peerv1.NewPeerServiceClient(queryConn{t, name})
 }

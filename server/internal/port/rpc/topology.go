@@ -19,7 +19,7 @@ import (
 // supports an addition to the API.
 const apiRevision = 1
 
-// A Topology knows where keys are decided. cluster.Node is one.
+// A Topology reports which node leads each partition. cluster.Node implements it.
 type Topology interface {
 	// Topology returns what is known now, and a channel that is closed when that changes.
 	Topology() (now *cluster.Topology, changed <-chan struct{})
