@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/overten/sluice/internal/configfile/periodtext"
 )
 
 // Limits come along with a call and apply to its key in place of a tier's, for callers that have their customers' limits
@@ -34,27 +36,7 @@ func PerDay(n uint32) Limits { return Per(n, 24*time.Hour) }
 // Per returns a limit of n units in any period of this length: 10 ms to 30 days, in whole milliseconds. For
 // calendar days and months, name a tier of the policy instead.
 func Per(n uint32, period time.Duration) Limits {
-	return Limits{"=" + strconv.FormatUint(uint64(n), 10) + "/" + spellPeriod(period)}
-}
-
-// spellPeriod returns a period as a number of the largest of the units d, h, m, s and ms that it is a multiple of, such as
-// 90s. A period without whole milliseconds is written as Duration.String does, which the limiter refuses.
-func spellPeriod(d time.Duration) string {
-	switch d { // limiter.CalendarDay and CalendarMonth get their names, so that the error can say what is wrong
-	case 24*time.Hour + 1:
-		return CalendarDay.String()
-	case 31*24*time.Hour + 1:
-		return CalendarMonth.String()
-	}
-	for _, unit := range [...]struct {
-		length time.Duration
-		name   string
-	}{{24 * time.Hour, "d"}, {time.Hour, "h"}, {time.Minute, "m"}, {time.Second, "s"}, {time.Millisecond, "ms"}} {
-		if d%unit.length == 0 {
-			return strconv.FormatInt(int64(d/unit.length), 10) + unit.name
-		}
-	}
-	return d.String()
+	return Limits{"=" + strconv.FormatUint(uint64(n), 10) + "/" + periodtext.Spell(period)}
 }
 
 // And returns limits with the windows and the meters of both. If both have runs, the lower number counts. Neither l nor other

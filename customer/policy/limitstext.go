@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/overten/sluice/internal/configfile/periodtext"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -167,23 +167,9 @@ func appendWindows(b []byte, windows []limiter.Window) []byte {
 	for i, w := range windows {
 		b = append(b, "=,"[min(i, 1)])
 		b = strconv.AppendUint(b, uint64(w.Limit), 10)
-		b = append(append(b, '/'), spellPer(w.Per)...)
+		b = append(append(b, '/'), periodtext.Spell(w.Per)...)
 	}
 	return b
-}
-
-// spellPer returns d, which must be whole milliseconds, in the largest of d, h, m, s and ms that it is a multiple of: "90s",
-// "2d".
-func spellPer(d time.Duration) string {
-	for _, unit := range [...]struct {
-		length time.Duration
-		name   string
-	}{{day, "d"}, {time.Hour, "h"}, {time.Minute, "m"}, {time.Second, "s"}} {
-		if d%unit.length == 0 {
-			return strconv.FormatInt(int64(d/unit.length), 10) + unit.name
-		}
-	}
-	return strconv.FormatInt(d.Milliseconds(), 10) + "ms"
 }
 
 // A CallLimitsError says what is wrong with the limits of a call. It never holds the text, which may be a raw key in the
