@@ -141,8 +141,8 @@ var noteImpacts = []struct {
 	{diagnosis.CallsFailing, maybeAffected, "Some calls don't match the policy"},
 	{diagnosis.UsageUncounted, maybeAffected, "Some usage is not being counted"},
 	{diagnosis.InvalidEntry, maybeAffected, "The application returns invalid entries"}, // the key keeps an outdated entry, or can't be verified
-	{diagnosis.PartlyUsableEntry, maybeAffected, "Some of the application's entries apply only in part"},
-	{diagnosis.TierRemoved, maybeAffected, "A removed tier is kept only until the nodes restart"},
+	{diagnosis.PartlyUsableEntry, maybeAffected, "Some key entries apply only in part"},
+	{diagnosis.TierRemoved, maybeAffected, "A removed tier lasts only until a restart"},
 	{diagnosis.CallersLockedOut, maybeAffected, "A caller keeps being rejected"},
 }
 

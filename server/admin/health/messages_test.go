@@ -52,9 +52,8 @@ func TestRewordingLeavesTheHeadlineUnchanged(t *testing.T) {
 			}
 		}
 		want := headlines("in other words")
-		hasLongNote := kind == diagnosis.PartlyUsableEntry || kind == diagnosis.TierRemoved // these two headlines exceed maxHeadline
 		for _, text := range []string{"the policy file was rejected", "the node is overloaded", "so their keys get half of their limits"} {
-			if got := headlines(text); got != want || len(got[0]) > maxHeadline || len(got[1]) > maxHeadline && !hasLongNote {
+			if got := headlines(text); got != want || len(got[0]) > maxHeadline || len(got[1]) > maxHeadline {
 				t.Errorf("%s worded as %q:\n got %q\nwant %q", kind.Code(), text, got, want)
 			}
 		}
