@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/overten/sluice/limiter"
 )
@@ -12,6 +13,10 @@ import (
 // partition's role, or if a tick has skipped a partition that had something to do. Otherwise it changes
 // nothing, and returns nil. The simulation calls it after every event.
 func (m *Machine) CheckInvariants() error {
+	if m.now == m.lastTick { // checkSteady evaluates partitions. That must send nothing, and leave the store's changes to Replicate.
+		defer func(outbox outbox, store Store) { m.outbox, m.Store = outbox, store }(m.outbox, m.Store)
+		m.outbox, m.Store = newOutbox(nil, nil), storeWithoutChanges{m.Store}
+	}
 	for i := range m.parts {
 		pt := &m.parts[i]
 		if err := errors.Join(m.checkRole(pt), m.checkSteady(pt)); err != nil {
@@ -85,15 +90,14 @@ func (m *Machine) checkSteady(pt *partition) error {
 	if m.now != m.lastTick {
 		return nil
 	}
-	shortcut := m.effectOf(pt, func() {
-		if s.holding != nil {
-			m.renewSteady(pt.id, &s)
-		}
-	})
-	general := m.effectOf(pt, func() {
-		pt.pledgesDue = pt.pledgesDue || s.holding != nil
-		m.evaluate(pt)
-	})
+	var shortcut, general effect
+	if s.holding != nil {
+		m.renewSteady(pt.id, &s)
+	}
+	m.takeEffect(pt, &shortcut)
+	pt.pledgesDue = pt.pledgesDue || s.holding != nil
+	m.evaluate(pt)
+	m.takeEffect(pt, &general)
 	if !general.equal(&shortcut) {
 		return fmt.Errorf("a tick has skipped it, but it had something to do: %+v instead of %+v", general, shortcut)
 	}
@@ -103,32 +107,29 @@ func (m *Machine) checkSteady(pt *partition) error {
 // An effect is what a partition is like after a step, and what the step has sent.
 type effect struct {
 	partition partition
-	holding   holding
+	holding   *holding // a copy of partition.holding
 	copies    []copyProgress
 	messages  map[string]*Message
 }
 
+// equal uses reflection only where it must, because the simulation calls it millions of times.
 func (e *effect) equal(other *effect) bool {
-	if e.partition != other.partition || len(e.messages) != len(other.messages) {
-		return false
-	}
-	return e.partition.holding == nil && len(e.messages) == 0 || reflect.DeepEqual(e, other)
+	return e.partition == other.partition && slices.Equal(e.copies, other.copies) &&
+		(e.holding == nil || reflect.DeepEqual(e.holding, other.holding)) && reflect.DeepEqual(e.messages, other.messages)
 }
 
-// effectOf runs step with an outbox of its own. The step doesn't see the changes in the store that are waiting for Replicate.
-func (m *Machine) effectOf(pt *partition, step func()) effect {
-	outbox, store := m.outbox, m.Store
-	m.outbox, m.Store = newOutbox(nil, nil), storeWithoutChanges{store}
-	step()
-	e := effect{partition: *pt, messages: m.outbox.to}
-	m.outbox, m.Store = outbox, store
+// takeEffect fills e with the state of pt and the messages in the outbox, which it empties.
+func (m *Machine) takeEffect(pt *partition, e *effect) {
+	e.partition = *pt
+	if len(m.outbox.to) > 0 {
+		e.messages, m.outbox = m.outbox.to, newOutbox(nil, nil)
+	}
 	if pt.holding != nil {
-		e.holding = *pt.holding
+		e.holding = new(*pt.holding)
 		for _, c := range pt.holding.copies {
 			e.copies = append(e.copies, *c)
 		}
 	}
-	return e
 }
 
 type storeWithoutChanges struct{ Store }
