@@ -57,8 +57,8 @@ func (o *Operator) statusOf(ctx context.Context, m gossip.Meta) (peer.NodeStatus
 	return s, err
 }
 
-// Forget makes the member of the name at, which may be this node, forget a former member. It blocks until the answer has come or ctx
-// ends. known reports whether that member has ever heard of the name.
+// Forget tells the member named at, which may be this node, to forget a former member. known reports
+// whether it had heard of that name.
 func (o *Operator) Forget(ctx context.Context, at, former string) (known bool, err error) {
 	return o.Transport.Forget(ctx, at, former)
 }

@@ -162,9 +162,8 @@ func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey,
 	return found, nil
 }
 
-// Forget makes the node of the name at, which may be this one, forget a former member. It blocks until the answer has come or ctx ends.
-// known reports whether that node has ever heard of a member of this name.
-// Without a connection to the node, Forget fails at once.
+// Forget tells the node named at, which may be this one, to forget a former member. known reports
+// whether it had heard of that name. Without a connection to the node, Forget fails at once.
 func (t *Transport) Forget(ctx context.Context, at, former string) (known bool, err error) {
 	if at == t.Name {
 		return t.ForgetMember(former)
