@@ -24,7 +24,6 @@ var may = []string{
 	module + "proto/rpcerror",
 	module + "internal/logging/throttle",
 	module + "internal/socket/tlsprobe",
-	module + "internal/configfile/periodtext",
 	"google.golang.org/grpc",
 	"google.golang.org/protobuf",
 	"google.golang.org/genproto/googleapis/rpc",

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/internal/configfile/periodtext"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 // Limits come along with a call and apply to its key in place of a tier's, for callers that have their customers' limits
@@ -36,7 +36,7 @@ func PerDay(n uint32) Limits { return Per(n, 24*time.Hour) }
 // Per returns a limit of n units in any period of this length: 10 ms to 30 days, in whole milliseconds. For
 // calendar days and months, name a tier of the policy instead.
 func Per(n uint32, period time.Duration) Limits {
-	return Limits{"=" + strconv.FormatUint(uint64(n), 10) + "/" + periodtext.Spell(period)}
+	return Limits{"=" + strconv.FormatUint(uint64(n), 10) + "/" + keyname.Period(period)}
 }
 
 // And returns limits with the windows and the meters of both. If both have runs, the lower number counts. Neither l nor other

@@ -57,8 +57,8 @@ func (o *Operator) statusOf(ctx context.Context, m gossip.Meta) (peer.NodeStatus
 	return s, err
 }
 
-// Forget tells the member named at, which may be this node, to forget a former member. known reports
-// whether it had heard of that name.
-func (o *Operator) Forget(ctx context.Context, at, former string) (known bool, err error) {
-	return o.Transport.Forget(ctx, at, former)
+// Forget tells a member, which may be this node, to forget a former member. It reports whether the
+// member knew that name.
+func (o *Operator) Forget(ctx context.Context, member, former string) (known bool, err error) {
+	return o.Transport.Forget(ctx, member, former)
 }

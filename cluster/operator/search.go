@@ -8,8 +8,8 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// Limited asks every member for its top keys by a measure. most limits the length of each list. The
-// results and the errors are indexed by the member's name.
+// Limited asks every member for its top keys, ranked by the given measure. The results and the errors
+// are indexed by the member's name.
 func (o *Operator) Limited(ctx context.Context, by peer.Measure, most int) (answers map[string]peer.LimitedKeys, errs map[string]error) {
 	return askMembers(o, func(name string) (peer.LimitedKeys, error) { return o.Transport.Limited(ctx, name, by, most) })
 }

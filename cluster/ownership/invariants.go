@@ -13,7 +13,8 @@ import (
 // partition's role, or if a tick has skipped a partition that had something to do. Otherwise it changes
 // nothing, and returns nil. The simulation calls it after every event.
 func (m *Machine) CheckInvariants() error {
-	if m.now == m.lastTick { // checkSteady evaluates partitions. That must send nothing, and leave the store's changes to Replicate.
+	// After a tick, checkSteady does a dry run. It must not send messages or consume the store's changes.
+	if m.now == m.lastTick {
 		defer func(outbox outbox, store Store) { m.outbox, m.Store = outbox, store }(m.outbox, m.Store)
 		m.outbox, m.Store = newOutbox(nil, nil), storeWithoutChanges{m.Store}
 	}
@@ -118,7 +119,7 @@ func (e *effect) equal(other *effect) bool {
 		(e.holding == nil || reflect.DeepEqual(e.holding, other.holding)) && reflect.DeepEqual(e.messages, other.messages)
 }
 
-// takeEffect fills e with the state of pt and the messages in the outbox, which it empties.
+// takeEffect copies the state of pt into e, and moves the outbox's messages there.
 func (m *Machine) takeEffect(pt *partition, e *effect) {
 	e.partition = *pt
 	if len(m.outbox.to) > 0 {

@@ -162,8 +162,8 @@ func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey,
 	return found, nil
 }
 
-// Forget tells the node named at, which may be this one, to forget a former member. known reports
-// whether it had heard of that name. Without a connection to the node, Forget fails at once.
+// Forget tells a node, which may be this one, to forget a former member. It reports whether the node
+// knew that name. It fails at once if there is no connection to the node.
 func (t *Transport) Forget(ctx context.Context, at, former string) (known bool, err error) {
 	if at == t.Name {
 		return t.ForgetMember(former)

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/overten/sluice/internal/configfile/periodtext"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 // MaxCallLimits is the length of the longest text for [ParseCallLimits], in bytes. One with meters may have [limiter.MaxLimitsName].
@@ -167,7 +167,7 @@ func appendWindows(b []byte, windows []limiter.Window) []byte {
 	for i, w := range windows {
 		b = append(b, "=,"[min(i, 1)])
 		b = strconv.AppendUint(b, uint64(w.Limit), 10)
-		b = append(append(b, '/'), periodtext.Spell(w.Per)...)
+		b = append(append(b, '/'), keyname.Period(w.Per)...)
 	}
 	return b
 }

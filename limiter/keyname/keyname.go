@@ -1,5 +1,6 @@
 // Package keyname builds the keys under which organizations, addresses, items and unverified API keys
-// are counted. The counts are stored under these keys, so their bytes must never change.
+// are counted. The counts are stored under these keys, so their bytes must never change. It also
+// formats the periods in the names of per-request limits.
 package keyname
 
 import (

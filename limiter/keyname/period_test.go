@@ -1,12 +1,12 @@
-package periodtext
+package keyname
 
 import (
 	"testing"
 	"time"
 )
 
-// Stored counts are found by the text of their limits, so it must never change.
-func TestSpell(t *testing.T) {
+// Clients and nodes of different releases must format a period in the same way.
+func TestPeriod(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		48 * time.Hour:          "2d",
 		36 * time.Hour:          "36h",
@@ -17,8 +17,8 @@ func TestSpell(t *testing.T) {
 		24*time.Hour + 1:        "calendar_day",
 		31*24*time.Hour + 1:     "calendar_month",
 	} {
-		if got := Spell(d); got != want {
-			t.Errorf("Spell(%v) = %q, want %q", d, got, want)
+		if got := Period(d); got != want {
+			t.Errorf("Period(%v) = %q, want %q", d, got, want)
 		}
 	}
 }

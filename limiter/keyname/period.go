@@ -1,14 +1,14 @@
-// Package periodtext writes the period of a window as per-request limits have it.
-package periodtext
+package keyname
 
 import (
 	"strconv"
 	"time"
 )
 
-// Spell returns d in the largest of the units d, h, m, s and ms that it is a multiple of, such as 90s
-// or 2d. Nodes reject any other duration, which is written so that their error can name the cause.
-func Spell(d time.Duration) string {
+// Period formats a window's length for the name of a per-request limit, such as the 90s in =60/90s.
+// It uses the largest unit that divides d evenly. Calendar periods and fractions of a millisecond
+// are invalid in such a name. They are formatted as they are, so that the node can report them.
+func Period(d time.Duration) string {
 	switch d {
 	case 24*time.Hour + 1: // limiter.CalendarDay
 		return "calendar_day"
