@@ -6,7 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v4"
+
 	"github.com/overten/sluice/internal/configfile/yamlfile"
+	"github.com/overten/sluice/limiter"
 )
 
 // defaultPer is the period of a window that gives none.
@@ -62,4 +65,42 @@ func ParseSize(s string) (int64, bool) {
 func parseDigits(s string) (int64, bool) {
 	n, err := strconv.ParseInt(s, 10, 64)
 	return n, err == nil && n >= 0 && strconv.FormatInt(n, 10) == s
+}
+
+// size reads a number of bytes, such as 10MiB. It returns 0 if f is absent, and after it has reported a problem.
+func (b *builder) size(f field) int64 {
+	if !f.Given() {
+		return 0
+	}
+	if f.Value.Kind == yaml.ScalarNode {
+		if n, ok := ParseSize(f.Value.Value); ok {
+			return n
+		}
+	}
+	if digits, ambiguous := yamlfile.Unpadded(f.Value.Value); ambiguous {
+		b.Report(f, "%s", yamlfile.LeadingZero(digits))
+		return 0
+	}
+	b.Report(f, "must be a size of at least one byte, such as 10MiB, 500kB or 1048576")
+	return 0
+}
+
+// period reads the length of a window, such as 1m, and reports one that the engine does not accept. f must be given.
+// After a problem the result must not be used.
+func (b *builder) period(f field) time.Duration {
+	d, ok := time.Duration(0), false
+	if f.Value.Kind == yaml.ScalarNode {
+		d, ok = ParsePeriod(f.Value.Value)
+	}
+	switch {
+	case calendarPeriod(f.Value.Value) != 0:
+		b.Report(f, "must be a duration such as 1d, because per-request limits can't have calendar windows")
+	case !ok:
+		b.Report(f, "must be a duration with a unit, such as 1m, 500ms or 1d")
+	case d < limiter.MinPer || d > limiter.MaxPer:
+		b.Report(f, "must be from %s to %s, is %s", limiter.FormatPeriod(limiter.MinPer), limiter.FormatPeriod(limiter.MaxPer), limiter.FormatPeriod(d))
+	case d%time.Millisecond != 0:
+		b.Report(f, "must be a whole number of milliseconds, is %s", limiter.FormatPeriod(d))
+	}
+	return d
 }
