@@ -7,7 +7,7 @@ import (
 
 // policyFields are the fields of the policy file for which a hello has an ability. A node of 0.6.0 rejects a
 // policy with one of them unless every member announces it.
-var policyFields = []string{"any_key", "burst", "fixed", "time_zone"}
+var policyFields = []string{"any_key", "burst", "fixed", "time_zone", "spelled-out values", "YAML aliases"}
 
 func abilityFor(policyField string) string { return "policy:" + policyField }
 

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -30,17 +31,41 @@ func calendarPeriod(name string) time.Duration {
 	return 0
 }
 
+// wordSeparators removes what people put between the words of calendar_day.
+var wordSeparators = strings.NewReplacer("_", "", "-", "", " ", "", "\u00a0", "")
+
+// ambiguousPeriods are the values of per that could mean two windows, without their word separators.
+var ambiguousPeriods = []struct {
+	pattern *regexp.Regexp
+	problem string
+}{
+	{regexp.MustCompile(`^1?M$`), "is ambiguous: write 1m for a minute, calendar_month for a quota that resets every month, " +
+		"or 30d for the last 30 days"},
+	{regexp.MustCompile(`^(?i:1?(?:mo|mon|mth|months?|monthly))$`), "is ambiguous: write calendar_month for a quota that " +
+		"resets every month, or 30d for the last 30 days"},
+	{regexp.MustCompile(`^(?i:d|day|daily)$`), "is ambiguous: write calendar_day for a quota that resets at midnight, " +
+		"or 1d for the last 24 hours"},
+	{regexp.MustCompile(`^31(?i:d|days)$|(?i:calendar|month|quarter|year|annual)`),
+		"must be calendar_month, calendar_day, or a duration of up to 30d, such as 1m or 1d"},
+}
+
 // windowPeriod reads the per of a window, which is a duration or the name of a calendar window.
 func (b *builder) windowPeriod(f field) time.Duration {
-	text := f.Value.Value
-	if per := calendarPeriod(text); per != 0 {
+	if per := calendarPeriod(f.Value.Value); per != 0 {
 		return per
 	}
-	lower := strings.ToLower(text)
-	if per, _ := ParsePeriod(text); per == limiter.CalendarMonth.Truncate(time.Hour) ||
-		strings.HasSuffix(text, "M") || strings.Contains(lower, "calendar") || strings.Contains(lower, "mo") || strings.Contains(lower, "day") {
-		b.Report(f, "must be calendar_month, calendar_day, or a duration of up to 30d, such as 1m or 1d")
-		return 0
+	text := wordSeparators.Replace(f.Value.Value)
+	for _, per := range calendarPeriods {
+		if strings.EqualFold(strings.TrimPrefix(text, "1"), wordSeparators.Replace(limiter.FormatPeriod(per))) {
+			b.useNewer(spelledOut)
+			return per
+		}
+	}
+	for _, ambiguous := range ambiguousPeriods {
+		if ambiguous.pattern.MatchString(text) {
+			b.Report(f, "%s", ambiguous.problem)
+			return 0
+		}
 	}
 	return b.period(f)
 }

@@ -74,8 +74,7 @@ func TestRenewalDaysChangeTheFingerprint(t *testing.T) {
 func TestCalendarProblems(t *testing.T) {
 	const tiers = "tiers: {a: {windows: [{limit: 1}]}}\n"
 	for file, want := range map[string]string{
-		"tiers: {a: {windows: [{limit: 1, per: month}]}}":         "per: must be calendar_month, calendar_day, or a duration",
-		"tiers: {a: {windows: [{limit: 1, per: 1M}]}}":            "per: must be calendar_month,",
+		"tiers: {a: {windows: [{limit: 1, per: year}]}}":          "per: must be calendar_month, calendar_day, or a duration",
 		"tiers: {a: {windows: [{limit: 1, per: 31d}]}}":           "per: must be calendar_month,",
 		"tiers: {a: {windows: [{limit: 1, per: calendar_week}]}}": "per: must be calendar_month,",
 		tiers + "call_limits: {per: calendar_day}":                "per-request limits can't have calendar windows",

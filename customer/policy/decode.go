@@ -17,7 +17,7 @@ type (
 // newDecoder returns the decoder for one policy file. The texts that callers report to it must not hold what could be a raw key.
 func newDecoder() *yamlfile.Decoder {
 	return &yamlfile.Decoder{
-		Format:      yamlfile.Format{Name: "a policy file", MaxDepth: maxDepth},
+		Format:      yamlfile.Format{Name: "a policy file", MaxDepth: maxDepth, MaxRepeated: maxRepeated},
 		MaxProblems: maxProblems,
 		Elsewhere:   map[string]string{"time_zone": "put time_zone in a tier or a listed key, next to its windows"},
 		// Within the directory any name may be a raw key in the wrong place.
@@ -46,42 +46,4 @@ func namedField(f field, i int) (name *yaml.Node, entry field) {
 		entry.Path = yamlfile.Join(f.Path, name.Value)
 	}
 	return name, entry
-}
-
-// maxDigits is the length of the longest number that an error repeats: a longer one may be a key.
-const maxDigits = 12
-
-// integer reads a whole number from lo to hi. It returns 0 if f is absent, and after it has reported a problem.
-func (b *builder) integer(f field, lo, hi int64) int64 {
-	if !f.Given() {
-		return 0
-	}
-	v := f.Value
-	if digits := yamlfile.PlainNumber(v.Value); digits != "" {
-		b.Report(f, "must be a whole number in decimal digits: write %s", digits)
-		return 0
-	}
-	if v.Kind != yaml.ScalarNode || v.Tag != "!!int" && v.Tag != "!!float" {
-		b.ReportType(f, "a whole number")
-		return 0
-	}
-	digits, negative := strings.CutPrefix(v.Value, "-")
-	digits, ambiguous := yamlfile.Unpadded(digits)
-	n, ok := parseDigits(digits)
-	if negative {
-		n = -n
-	}
-	switch {
-	case len(digits) > maxDigits && strings.Trim(digits, "0123456789") == "":
-		b.Report(f, "is out of range: must be from %d to %d", lo, hi)
-	case ambiguous && !negative:
-		b.Report(f, "%s", yamlfile.LeadingZero(digits))
-	case !ok:
-		b.Report(f, "must be a whole number in decimal digits")
-	case n < lo || n > hi:
-		b.Report(f, "must be from %d to %d, is %d", lo, hi, n)
-	default:
-		return n
-	}
-	return 0
 }

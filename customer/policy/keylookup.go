@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v4"
-
 	"github.com/overten/sluice/limiter"
 )
 
@@ -142,23 +140,6 @@ func (b *builder) prefixes(f field) (all []string) {
 	}
 	slices.Sort(all)
 	return all
-}
-
-// duration reads a duration from lo to hi. It returns fallback if f is absent or invalid.
-func (b *builder) duration(f field, fallback, lo, hi time.Duration) time.Duration {
-	if !f.Given() {
-		return fallback
-	}
-	d, ok := ParsePeriod(f.Value.Value)
-	switch {
-	case !ok || f.Value.Kind != yaml.ScalarNode:
-		b.Report(f, "must be a duration with a unit, such as 30s, 5m or 1d")
-	case d < lo || d > hi:
-		b.Report(f, "must be from %s to %s, is %s", limiter.FormatPeriod(lo), limiter.FormatPeriod(hi), limiter.FormatPeriod(d))
-	default:
-		return d
-	}
-	return fallback
 }
 
 // onFailure reads key_lookup.on_failure, and reports whether it asks for the default tier.

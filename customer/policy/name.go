@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/internal/configfile/yamlfile"
 )
 
 // MaxName is the length of the longest name of a key or an organization, in characters.
@@ -52,7 +54,7 @@ func (b *builder) name(f field) string {
 		return ""
 	}
 	if f.Value.Kind != yaml.ScalarNode {
-		b.Report(f, "must be text, is %s: put it in quotes", b.TypeOf(f.Value))
+		b.Report(f, "must be text, is %s: put it in quotes", yamlfile.TypeOf(f.Value))
 		return ""
 	}
 	name := CleanName(f.Value.Value)

@@ -10,8 +10,17 @@ func (p *Policy) NewerFields() []string { return p.newerFields }
 // know it: see package peer.
 func (b *builder) newerField(m mapping, name string) field {
 	f := m.Get(name)
-	if i, found := slices.BinarySearch(b.policy.newerFields, name); f.Given() && !found {
-		b.policy.newerFields = slices.Insert(b.policy.newerFields, i, name)
+	if f.Given() {
+		b.useNewer(name)
 	}
 	return f
+}
+
+// useNewer adds a field or another feature of the file to [Policy.NewerFields].
+func (b *builder) useNewer(feature string) { b.policy.useNewer(feature) }
+
+func (p *Policy) useNewer(feature string) {
+	if i, found := slices.BinarySearch(p.newerFields, feature); !found {
+		p.newerFields = slices.Insert(p.newerFields, i, feature)
+	}
 }

@@ -6,8 +6,6 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"go.yaml.in/yaml/v4"
-
 	"github.com/overten/sluice/internal/configfile/textfile"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 )
@@ -20,6 +18,7 @@ const MaxFileSize = 32 << 20
 const (
 	maxDepth      = 16        // how deep a file may nest; a policy needs five levels
 	maxSeparators = 1_500_000 // commas, colons, brackets and line ends; a key has about eight
+	maxRepeated   = 1_000_000 // values that aliases stand for; a list with one window has six
 )
 
 // Load reads the policy file at path. It returns a policy or an error, never both. If the content is wrong,
@@ -47,11 +46,14 @@ func Load(path string) (*Policy, error) {
 // policy, or an [*Error] with the problems that it found. It keeps no reference to data.
 //
 // It is strict. These are errors: an unknown field, a field that is given twice, a value of another type or
-// out of range, a second YAML document, and an alias.
+// out of range, and a second YAML document. Aliases and merge keys mean the same as the lines that they stand for.
 func Parse(data []byte) (*Policy, error) {
 	d := newDecoder()
-	if root := document(d, data); root != nil {
-		if p := build(d, yamlfile.Root(root)); d.Count() == 0 {
+	if doc := document(d, data); doc.Root != nil {
+		if p := build(d, yamlfile.Root(doc.Root)); d.Count() == 0 {
+			if doc.Expanded {
+				p.useNewer("YAML aliases")
+			}
 			p.fingerprint = p.computeFingerprint()
 			return p, nil
 		}
@@ -62,24 +64,21 @@ func Parse(data []byte) (*Policy, error) {
 	return nil, errorOf(d)
 }
 
-// document returns the top value of the single YAML document in data, or nil after it has reported to d why there
-// is none.
-func document(d *yamlfile.Decoder, data []byte) *yaml.Node {
+// document returns the single YAML document in data. It has no Root after a problem was reported to d.
+func document(d *yamlfile.Decoder, data []byte) yamlfile.Document {
 	if len(data) > MaxFileSize {
 		d.Report(field{}, "the file is too large: it must have at most %d bytes", MaxFileSize)
-		return nil
+		return yamlfile.Document{}
 	}
 	if separators(data) > maxSeparators {
 		d.Report(field{}, "the file has too many values: it must have at most %d commas, colons, brackets and line breaks", maxSeparators)
-		return nil
+		return yamlfile.Document{}
 	}
-	doc, problem := d.Format.Load(data)
-	if problem != nil {
-		d.Problems = append(d.Problems, *problem)
-	} else if doc.Root == nil {
+	doc := d.Load(data)
+	if doc.Root == nil && d.Count() == 0 {
 		d.Report(field{Line: 1}, "the file is empty")
 	}
-	return doc.Root
+	return doc
 }
 
 // separators counts the commas, colons, opening brackets and line ends of data.

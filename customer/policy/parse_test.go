@@ -161,21 +161,6 @@ func TestTooLarge(t *testing.T) {
 	}
 }
 
-// Nine levels of ten aliases each would be a thousand million values.
-func TestAliasesAreNotFollowed(t *testing.T) {
-	var file strings.Builder
-	file.WriteString("a0: &a0 {windows: [{limit: 1}]}\n")
-	for i := range 9 {
-		fmt.Fprintf(&file, "a%d: &a%d [%s]\n", i+1, i+1, strings.Repeat(fmt.Sprintf("*a%d,", i), 10))
-	}
-	file.WriteString("tiers: {free: *a9}\n")
-	_, err := Parse([]byte(file.String()))
-	const want = "line 11: tiers.free: must be a mapping, is an alias, which a policy file cannot have"
-	if err == nil || !strings.HasSuffix(err.Error(), want) {
-		t.Errorf("Parse: %v\nwant at the end %s", err, want)
-	}
-}
-
 func TestLargeDirectory(t *testing.T) {
 	shorttest.Skip(t)
 	racetest.InOneGoroutine(t)

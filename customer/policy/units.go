@@ -2,11 +2,10 @@ package policy
 
 import (
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
-
-	"go.yaml.in/yaml/v4"
 
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/limiter"
@@ -17,8 +16,8 @@ const defaultPer = time.Minute
 
 const day = 24 * time.Hour
 
-// ParsePeriod reads a period: a Go duration such as 500ms or 1m30s, or whole days such as 1d. It returns false
-// for anything else, and accepts periods that no window may have.
+// ParsePeriod reads the plain form of a period: a Go duration such as 500ms or 1m30s, or whole days such as 1d.
+// It returns false for anything else, and accepts periods that no window may have.
 func ParsePeriod(s string) (time.Duration, bool) {
 	if digits, ok := strings.CutSuffix(s, "d"); ok {
 		digits, _ = yamlfile.Unpadded(digits) // with a unit it is text to YAML, and never octal
@@ -32,34 +31,6 @@ func ParsePeriod(s string) (time.Duration, bool) {
 	return d, err == nil
 }
 
-// sizeUnits are the units of a size. Of two with the same ending, the longer comes first.
-var sizeUnits = []struct {
-	suffix string
-	bytes  int64
-}{
-	{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40},
-	{"kB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12},
-	{"B", 1}, {"", 1},
-}
-
-// ParseSize reads a number of bytes, such as 10MiB, 500kB or 1048576. It returns false for anything else, for
-// less than one byte, and for what does not fit into an int64.
-func ParseSize(s string) (int64, bool) {
-	for _, u := range sizeUnits {
-		digits, ok := strings.CutSuffix(s, u.suffix)
-		if !ok {
-			continue
-		}
-		digits, ambiguous := yamlfile.Unpadded(digits)
-		n, ok := parseDigits(digits)
-		if !ok || ambiguous && u.suffix == "" || n < 1 || n > math.MaxInt64/u.bytes {
-			return 0, false
-		}
-		return n * u.bytes, true
-	}
-	return 0, false
-}
-
 // parseDigits reads a whole number that consists of decimal digits alone: no sign, no underscores, and no
 // leading zero, which older YAML takes for octal. It returns false for anything else.
 func parseDigits(s string) (int64, bool) {
@@ -67,39 +38,65 @@ func parseDigits(s string) (int64, bool) {
 	return n, err == nil && n >= 0 && strconv.FormatInt(n, 10) == s
 }
 
-// size reads a number of bytes, such as 10MiB. It returns 0 if f is absent, and after it has reported a problem.
-func (b *builder) size(f field) int64 {
+// spelledOut is the feature of a file with a number, size or duration that isn't in its plain form, such as
+// 10k, 25 MB or 15 minutes. See [Policy.NewerFields].
+const spelledOut = "spelled-out values"
+
+var (
+	plainInteger = regexp.MustCompile(`^-?[0-9]+$`)
+	plainSize    = regexp.MustCompile(`^(?:[1-9][0-9]*|0+[0-9]{1,12})(?:B|[kMGT]B|[KMGT]iB)?$`)
+)
+
+// integer reads a whole number from lo to hi. It returns 0 if f is absent, and after it has reported a problem.
+func (b *builder) integer(f field, lo, hi int64) int64 {
 	if !f.Given() {
 		return 0
-	}
-	if f.Value.Kind == yaml.ScalarNode {
-		if n, ok := ParseSize(f.Value.Value); ok {
-			return n
-		}
 	}
 	if digits, ambiguous := yamlfile.Unpadded(f.Value.Value); ambiguous {
 		b.Report(f, "%s", yamlfile.LeadingZero(digits))
 		return 0
 	}
-	b.Report(f, "must be a size of at least one byte, such as 10MiB, 500kB or 1048576")
-	return 0
+	n, _ := b.Integer(f, lo, hi)
+	if f.Value.Tag == "!!str" || !plainInteger.MatchString(f.Value.Value) {
+		b.useNewer(spelledOut)
+	}
+	return n
+}
+
+// size reads a number of bytes, such as 10MiB. It returns 0 if f is absent, and after it has reported a problem.
+func (b *builder) size(f field) int64 {
+	n, ok := b.Size(f)
+	if ok && !plainSize.MatchString(f.Value.Value) {
+		b.useNewer(spelledOut)
+	}
+	return n
+}
+
+// duration reads a duration from lo to hi. It returns fallback if f is absent or invalid.
+func (b *builder) duration(f field, fallback, lo, hi time.Duration) time.Duration {
+	d, ok := b.Duration(f)
+	if !ok {
+		return fallback
+	}
+	if d < lo || d > hi {
+		b.Report(f, "must be from %s to %s, is %s", limiter.FormatPeriod(lo), limiter.FormatPeriod(hi), limiter.FormatPeriod(d))
+		return fallback
+	}
+	if _, plain := ParsePeriod(f.Value.Value); !plain {
+		b.useNewer(spelledOut)
+	}
+	return d
 }
 
 // period reads the length of a window, such as 1m, and reports one that the engine does not accept. f must be given.
 // After a problem the result must not be used.
 func (b *builder) period(f field) time.Duration {
-	d, ok := time.Duration(0), false
-	if f.Value.Kind == yaml.ScalarNode {
-		d, ok = ParsePeriod(f.Value.Value)
-	}
-	switch {
-	case calendarPeriod(f.Value.Value) != 0:
+	if calendarPeriod(f.Value.Value) != 0 {
 		b.Report(f, "must be a duration such as 1d, because per-request limits can't have calendar windows")
-	case !ok:
-		b.Report(f, "must be a duration with a unit, such as 1m, 500ms or 1d")
-	case d < limiter.MinPer || d > limiter.MaxPer:
-		b.Report(f, "must be from %s to %s, is %s", limiter.FormatPeriod(limiter.MinPer), limiter.FormatPeriod(limiter.MaxPer), limiter.FormatPeriod(d))
-	case d%time.Millisecond != 0:
+		return 0
+	}
+	d := b.duration(f, 0, limiter.MinPer, limiter.MaxPer)
+	if d%time.Millisecond != 0 {
 		b.Report(f, "must be a whole number of milliseconds, is %s", limiter.FormatPeriod(d))
 	}
 	return d

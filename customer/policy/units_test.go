@@ -1,7 +1,8 @@
 package policy
 
 import (
-	"math"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,19 +40,45 @@ func TestFormatPer(t *testing.T) {
 	}
 }
 
-func TestParseSize(t *testing.T) {
-	for s, want := range map[string]int64{
-		"1": 1, "1048576": 1 << 20, "7B": 7, "10MiB": 10 << 20, "50KiB": 50 << 10, "1GiB": 1 << 30, "2TiB": 2 << 40,
-		"500kB": 500_000, "10MB": 10_000_000, "3GB": 3e9, "4TB": 4e12, "9223372036854775807": math.MaxInt64,
-		"8388607TiB": 8388607 << 40,
+func TestSpelledOutValues(t *testing.T) {
+	const file = "tiers: {t: {max_body: 25MB, windows: [{limit: 10000, per: 15m}, {limit: 5, per: 7d}, {limit: 9, per: calendar_day}]}}\n" +
+		"call_limits: {per: 1h}\nkey_lookup: {url: 'https://app.example/keys', ttl: 2s}"
+	plain := mustParse(t, file)
+	if plain.NewerFields() != nil {
+		t.Errorf("plain values need %v", plain.NewerFields())
+	}
+	for old, spellings := range map[string][]string{
+		"25MB": {"25 MB", "25mb", "25_000_000"}, "10000": {"10k", "10_000", "'10000'", "'10,000'", "1e4", "+10000", "10000.0"},
+		"15m": {"15 minutes", "15min", "' 15m'"}, "7d": {"7 days", "week", "6d24h"}, "1h": {"hour", "1H"}, "2s": {"2 s"},
+		"calendar_day": {"calendar day", "Calendar-Day", "1 calendar day"},
 	} {
-		if got, ok := ParseSize(s); !ok || got != want {
-			t.Errorf("ParseSize(%q) = %d, %v; want %d", s, got, ok, want)
+		for _, spelling := range spellings {
+			p := mustParse(t, strings.Replace(file, old, spelling, 1))
+			if p.Fingerprint() != plain.Fingerprint() || !slices.Equal(p.NewerFields(), []string{spelledOut}) {
+				t.Errorf("%s is not read as %s, or its newer fields are %v", spelling, old, p.NewerFields())
+			}
 		}
 	}
-	for _, s := range []string{"", "0", "0MiB", "-1", "-1MiB", "+1", "MiB", "10 MiB", "1.5MiB", "10mib", "10KB", "10K", "1e3", "0x10", "010", "1_000", "8388608TiB", "9223372036854775808"} {
-		if got, ok := ParseSize(s); ok {
-			t.Errorf("ParseSize(%q) = %d, want none", s, got)
+}
+
+func TestAmbiguousPeriodsNameTheChoices(t *testing.T) {
+	for per, choices := range map[string][]string{
+		"1M": {"1m", "calendar_month", "30d"}, "15M": {"15m", "30d"}, "day": {"calendar_day", "1d"}, "Daily": {"calendar_day", "1d"},
+		"month": {"calendar_month", "30d"}, "1 month": {"calendar_month", "30d"}, "monthly": {"calendar_month", "30d"},
+	} {
+		_, err := Parse([]byte(tierWith("{windows: [{limit: 1, per: " + per + "}]}")))
+		for _, want := range append(choices, "is ambiguous") {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v, want %s", per, err, want)
+			}
+		}
+	}
+}
+
+func TestPerRequestLimitsAreNotSpelledOut(t *testing.T) {
+	for _, text := range []string{"=10k/1m", "=1_000/1m", "=5/1w", "=5/1d12h", "=5/h", "=5/1H", "=5/15min", "=5/1 m"} {
+		if _, err := ParseCallLimits(text); err == nil {
+			t.Errorf("%s is accepted", text)
 		}
 	}
 }

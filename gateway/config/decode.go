@@ -3,7 +3,6 @@ package config
 import (
 	"bytes"
 	"regexp"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -20,11 +19,15 @@ type (
 // maxDepth is how deep a file may nest; a configuration needs four levels.
 const maxDepth = 16
 
+// maxRepeated is how many values the aliases of a file may stand for.
+const maxRepeated = 250_000
+
 // A decoder reads a configuration file. Its methods that store a value leave the old one if the field is absent or wrong.
 type decoder struct{ yamlfile.Decoder }
 
 func newDecoder() *decoder {
-	return &decoder{yamlfile.Decoder{Format: yamlfile.Format{Name: "a configuration", MaxDepth: maxDepth}, Lines: map[string]int{}}}
+	format := yamlfile.Format{Name: "a configuration", MaxDepth: maxDepth, MaxRepeated: maxRepeated}
+	return &decoder{yamlfile.Decoder{Format: format, Lines: map[string]int{}}}
 }
 
 // line returns the line of the field at path. If the file lacks that field, it returns that of the nearest field around it, or 0.
@@ -47,13 +50,13 @@ var plainBraces = regexp.MustCompile(`pattern:\s*[^"'\s,}][^"',}]*\{`)
 // document parses data, the whole file, and returns its top value. It returns nil if the file is empty. If the file cannot be
 // parsed, it adds a problem to d.Problems and returns nil too.
 func (d *decoder) document(data []byte) *yaml.Node {
-	doc, p := d.Format.Load(data)
-	if p != nil {
+	doc := d.Load(data)
+	if len(d.Problems) > 0 {
+		p := &d.Problems[0]
 		lines := bytes.Split(textfile.Decode(data), []byte("\n"))
 		if strings.HasPrefix(p.Text, "not YAML") && 0 < p.Line && p.Line <= len(lines) && plainBraces.Match(lines[p.Line-1]) {
 			p.Text += "; put quotes around a pattern with braces"
 		}
-		d.Problems = append(d.Problems, *p)
 	}
 	return doc.Root
 }
@@ -90,23 +93,7 @@ func (d *decoder) texts(f field, ifEmpty string) []string {
 // number stores a whole number from 1 to maxValue in *to. If f is absent, *to stays. It also stays if f has any other value,
 // which is reported as a problem. maxValue must fit a uint32.
 func (d *decoder) number(f field, maxValue int64, to *uint32) {
-	if !f.Given() {
-		return
+	if n, ok := d.Integer(f, 1, maxValue); ok {
+		*to = uint32(n)
 	}
-	if digits := yamlfile.PlainNumber(f.Value.Value); digits != "" {
-		d.Report(f, "must be a whole number in decimal digits: write %s", digits)
-		return
-	}
-	v, err := strconv.ParseInt(f.Value.Value, 10, 64)
-	if err == nil && f.Value.Tag == "!!str" {
-		d.Report(f, "must be a whole number from 1 to %d, without quotes", maxValue)
-		return
-	}
-	// Leading zeros are decimal here. To the YAML library 08 is a float, because it isn't valid octal.
-	isNumber := f.Value.Tag == "!!int" || f.Value.Tag == "!!float"
-	if f.Value.Kind != yaml.ScalarNode || !isNumber || err != nil || v < 1 || v > maxValue {
-		d.Report(f, "must be a whole number from 1 to %d", maxValue)
-		return
-	}
-	*to = uint32(v)
 }

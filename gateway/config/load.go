@@ -36,8 +36,7 @@ func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 	check := validator{&c}
 	if len(d.Problems) == 0 {
 		for _, p := range append(check.problems(), check.customerProblems(open.hadUpstreamKey)...) {
-			p.Line = d.line(p.Field)
-			d.Problems = append(d.Problems, p)
+			d.Report(field{Line: d.line(p.Field), Path: p.Field}, "%s", p.Text)
 		}
 	}
 	if kind, line := textfile.Kind(data); len(d.Problems) > 0 && kind != "" && kind != textfile.GatewayConfig {
@@ -194,15 +193,9 @@ func (d *decoder) refusals(f field, c *Config) {
 // duration stores a duration, such as 50ms, in *to. If f is absent, *to stays. It also stays if f is no duration, which is
 // reported as a problem. The range is not checked.
 func (d *decoder) duration(f field, to *time.Duration) {
-	if !f.Given() {
-		return
+	if length, ok := d.Duration(f); ok {
+		*to = length
 	}
-	v, ok := policy.ParsePeriod(f.Value.Value)
-	if f.Value.Kind != yaml.ScalarNode || !ok {
-		d.Report(f, "must be a duration with a unit, such as 50ms or 300s")
-		return
-	}
-	*to = v
 }
 
 // network returns the network that the text f names: a CIDR such as 10.0.0.0/8, or a single address. Bits beyond the prefix are

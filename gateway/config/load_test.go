@@ -150,8 +150,7 @@ func TestLoadConfigRefuses(t *testing.T) {
 		{"unknown field of anonymous", "anonymous:\n  limit: 5", "line 2: anonymous.limit: unknown field"},
 		{"errors", "errors: keep", `line 1: errors: must be pass or replace, is "keep"`},
 		{"given twice", "fail: open\ntimeout: 1s\nfail: closed", "line 3: fail: is given twice, first on line 1"},
-		{"merge key", "routes:\n- <<: {run: true}\n  pattern: /", "line 2: routes[0].<<: unknown field"},
-		{"alias", "limiter: &a h:1\nfail: *a", "line 2: fail: must be text, is an alias"},
+		{"alias", "limiter: &a h:1\nfail: *a", `line 2: fail: must be open or closed, is "h:1"`},
 		{"list at the top", "- fail", "line 1: must be a mapping, is a list"},
 		{"text at the top", "fail", "line 1: must be a mapping, is text"},
 		{"two documents", "fail: open\n---\nfail: open", "line 2: a second YAML document"},
@@ -169,8 +168,7 @@ func TestLoadConfigRefuses(t *testing.T) {
 		{"fail", "fail: shut", `line 1: fail: must be open or closed, is "shut"`},
 		{"fail as YAML's no", "fail: false", "line 1: fail: must be open or closed, is false"},
 		{"timeout without a unit", "timeout: 50", "line 1: timeout: must be a duration with a unit"},
-		{"a number in quotes", "allowance: {total: '08'}", "line 1: allowance.total: must be a whole number from 1 to 1000000, without quotes"},
-		{"an allowance of nothing", "allowance: {total: 0}", "line 1: allowance.total: must be a whole number from 1 to 1000000"},
+		{"an allowance of nothing", "allowance: {total: 0}", "line 1: allowance.total: must be from 1 to 1000000, is 0"},
 		{"an allowance without fields", "allowance: 10", "line 1: allowance: must be"},
 		{"timeout a list", "timeout: [50ms]", "line 1: timeout: must be a duration"},
 		{"timeout too long", "timeout: 1m", "line 1: timeout: must be from 1ms to 10s, is 1m"},
@@ -279,6 +277,26 @@ func TestNumbersWithLeadingZeros(t *testing.T) {
 	}
 	if _, err := load(write(t, "memory: {connections: 0100000000}")); err == nil || !strings.Contains(err.Error(), "leading zero") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestSpelledOutValuesAndAliases(t *testing.T) {
+	c, err := load(write(t, `
+x-run: &run {run: true, cost: 1k}
+timeout: 2 seconds
+memory: {prompts: 1.5 GB}
+allowance: {total: 10_000}
+routes: [{<<: *run, pattern: /a}, {<<: *run, pattern: /b, cost: 2}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := fmt.Sprint(c.Timeout, c.Memory.Prompts, c.Allowance.Total, c.Routes[0].Cost, c.Routes[1].Cost, c.Routes[1].Run)
+	if want := "2s 1500000000 10000 1000 2 true"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	_, err = load(write(t, "x-a: &a {tiers: [gold]}\nroutes: [{<<: *a, pattern: /a}, {<<: *a, pattern: /b}]"))
+	if text := fmt.Sprint(err); !strings.Contains(text, "line 1: routes[0].tiers[0]") || strings.Contains(text, "routes[1]") {
+		t.Errorf("a problem in a shared block: %v", err)
 	}
 }
 

@@ -1,10 +1,5 @@
 package config
 
-import (
-	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/configfile/yamlfile"
-)
-
 // Memory limits what all clients together can make the gateway hold, in bytes. 0 means the default.
 type Memory struct {
 	// Prompts is for the bodies that routes with Usage buffer. The default is 256 MiB.
@@ -39,17 +34,7 @@ func (d *decoder) memory(f field, m *Memory) {
 }
 
 func (d *decoder) size(f field, to *int64) {
-	if !f.Given() {
-		return
+	if bytes, ok := d.Size(f); ok {
+		*to = bytes
 	}
-	if digits, ambiguous := yamlfile.Unpadded(f.Value.Value); ambiguous {
-		d.Report(f, "%s", yamlfile.LeadingZero(digits))
-		return
-	}
-	bytes, ok := policy.ParseSize(f.Value.Value)
-	if !ok {
-		d.Report(f, "must be a size such as 256MiB")
-		return
-	}
-	*to = bytes
 }

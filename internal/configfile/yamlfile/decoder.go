@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -49,8 +50,8 @@ func (m Mapping) Get(name string) Field {
 // Len returns how many known fields the mapping has.
 func (m Mapping) Len() int { return len(m.byName) }
 
-// A Decoder reads values strictly, and collects the problems. It continues after a problem, so that one reading finds all of them. It
-// follows no alias, so the time for a file grows with its size only. Its own problems repeat no value.
+// A Decoder reads values strictly, and collects the problems. It continues after a problem, so that one reading finds all of them.
+// Its own problems repeat no value but short numbers.
 //
 // A method that reads a field returns false if the field is absent, which is no problem, or if it has reported one.
 type Decoder struct {
@@ -66,19 +67,60 @@ type Decoder struct {
 
 	Problems []Problem // in the order in which they were found
 	Omitted  int       // how many more there are
+
+	// reported has the problems so far if the file has aliases, and is nil otherwise.
+	reported map[problemKey]bool
+	repeats  int // how many problems were dropped because they were in reported
 }
 
-// Report adds a problem with f. It formats as fmt.Sprintf does.
+// A problemKey is the same for a problem in a shared block, wherever the block is used.
+type problemKey struct {
+	value *yaml.Node
+	line  int    // only of an absent field,
+	name  string // like this
+	text  string
+}
+
+func keyOf(f Field, text string) problemKey {
+	if f.Given() {
+		return problemKey{value: f.Value, text: text}
+	}
+	return problemKey{line: f.Line, name: f.Path[strings.LastIndex(f.Path, ".")+1:], text: text}
+}
+
+// Load parses a file in d.Format. It returns the zero Document after it has reported a problem.
+func (d *Decoder) Load(data []byte) Document {
+	doc, problem := d.Format.Load(data)
+	if problem != nil {
+		d.Problems = append(d.Problems, *problem)
+	}
+	if doc.Expanded {
+		d.reported = make(map[problemKey]bool)
+	}
+	return doc
+}
+
+// Report adds a problem with f. It formats as fmt.Sprintf does. A problem in a block that aliases share is
+// listed only for the first use.
 func (d *Decoder) Report(f Field, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if d.reported != nil {
+		key := keyOf(f, text)
+		if d.reported[key] {
+			d.repeats++
+			return
+		}
+		d.reported[key] = true
+	}
 	if d.MaxProblems > 0 && len(d.Problems) == d.MaxProblems {
 		d.Omitted++
 		return
 	}
-	d.Problems = append(d.Problems, Problem{Line: f.Line, Field: f.Path, Text: fmt.Sprintf(format, args...)})
+	d.Problems = append(d.Problems, Problem{Line: f.Line, Field: f.Path, Text: text})
 }
 
-// Count returns how many problems were reported.
-func (d *Decoder) Count() int { return len(d.Problems) + d.Omitted }
+// Count returns how many problems were reported, including repeated ones.
+func (d *Decoder) Count() int { return len(d.Problems) + d.Omitted + d.repeats }
 
 // Require reports whether f is given. If not, it adds that problem.
 func (d *Decoder) Require(f Field) bool {
@@ -109,6 +151,9 @@ func (d *Decoder) Mapping(f Field, names ...string) (Mapping, bool) {
 			continue
 		}
 		m.byName[name.Value] = d.noteLine(field)
+		if isCutOffNumber(f.Value, i+2) {
+			i = d.reportCutOffNumber(field, f.Value, i+2)
+		}
 	}
 	return m, true
 }
@@ -118,7 +163,7 @@ func (d *Decoder) Mapping(f Field, names ...string) (Mapping, bool) {
 func (d *Decoder) reportUnknown(mapping Field, i int, names []string) {
 	n := mapping.Value
 	name, value := n.Content[i], n.Content[i+1]
-	at := Field{Line: name.Line, Path: mapping.Path}
+	at := Field{Value: name, Line: name.Line, Path: mapping.Path}
 	// YAML takes "Inc." in {name: Acme, Inc.} for a field without a value.
 	if i > 0 && n.Content[i-2].Value == "name" && slices.Contains(names, "name") && n.Style&yaml.FlowStyle != 0 && isNull(value) {
 		at.Path = Join(at.Path, "name")
@@ -130,6 +175,10 @@ func (d *Decoder) reportUnknown(mapping Field, i int, names []string) {
 	}
 	if place, ok := d.Elsewhere[name.Value]; ok {
 		d.Report(at, "unknown field: %s", place)
+		return
+	}
+	if mapping.Path == "" && hasAnchor(value) {
+		d.Report(at, "unknown field: if it only defines anchors, begin its name with %s", sharedPrefix)
 		return
 	}
 	d.Report(at, "unknown field%s", FieldHint(name.Value, names))
@@ -195,21 +244,19 @@ func (d *Decoder) Is(f Field, kind yaml.Kind, want string) bool {
 // ReportType adds the problem that f, which must be given, is of another type than want.
 func (d *Decoder) ReportType(f Field, want string) {
 	hint := ""
-	if f.Value.Style&(yaml.DoubleQuotedStyle|yaml.SingleQuotedStyle) != 0 && (want == "a whole number" || want == "true or false") {
+	if f.Value.Style&(yaml.DoubleQuotedStyle|yaml.SingleQuotedStyle) != 0 && want == "true or false" {
 		hint = ": remove the quotes"
 	}
-	d.Report(f, "must be %s, is %s%s", want, d.TypeOf(f.Value), hint)
+	d.Report(f, "must be %s, is %s%s", want, TypeOf(f.Value), hint)
 }
 
 // TypeOf returns the type of a value, to follow "is" in a problem.
-func (d *Decoder) TypeOf(n *yaml.Node) string {
+func TypeOf(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
 		return "a mapping"
 	case yaml.SequenceNode:
 		return "a list"
-	case yaml.AliasNode:
-		return "an alias, which " + d.Format.Name + " cannot have"
 	}
 	switch n.Tag {
 	case "!!str":

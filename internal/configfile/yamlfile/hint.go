@@ -8,28 +8,18 @@ import (
 	"regexp"
 	"slices"
 	"sort"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 )
 
-// grouped matches a whole number whose digits are in groups, as 1_000 or 1,000,000.
-var grouped = regexp.MustCompile(`^[1-9][0-9]{0,2}(?:[_, '][0-9]{3}){1,3}$`)
-
-// rounded matches a whole number of thousands or millions, as 10k.
-var rounded = regexp.MustCompile(`^([1-9][0-9]{0,5})([kKmM])$`)
-
 // PlainNumber returns the digits of a whole number that people write in another way, as 10000 for 10k and for 10_000.
 // It returns "" if value is none, or has digits alone.
 func PlainNumber(value string) string {
-	if m := rounded.FindStringSubmatch(value); m != nil {
-		if strings.EqualFold(m[2], "k") {
-			return m[1] + "000"
-		}
-		return m[1] + "000000"
-	}
-	if grouped.MatchString(value) {
-		return strings.NewReplacer("_", "", ",", "", " ", "", "'", "").Replace(value)
+	n, err := parseInteger(normalize(value))
+	if digits := strconv.FormatInt(n, 10); err == nil && n > 0 && digits != value && len(digits) <= maxShownDigits {
+		return digits
 	}
 	return ""
 }
@@ -38,17 +28,11 @@ func PlainNumber(value string) string {
 // the mapping in a YAML file may have. The result does not repeat name, which may be a secret in the wrong place. fields are
 // the allowed names. The result begins with ": " or "; ", so the caller adds no separator.
 func FieldHint(name string, fields []string) string {
-	if name == "<<" {
-		return ": merge keys (<<) are not supported here, so write out the fields"
-	}
 	if strings.Contains(name, "\u00a0") {
 		return ": the line contains a non-breaking space, so replace it with a normal space"
 	}
 	if before, _, found := strings.Cut(name, ":"); found && slices.Contains(fields, before) {
 		return ": add a space after " + before + ":"
-	}
-	if len(name) == 3 && strings.Trim(name, "0123456789") == "" {
-		return ": a comma ends the preceding value, so write numbers without commas"
 	}
 	for _, field := range fields {
 		if letters(field) == letters(name) {

@@ -10,7 +10,7 @@ import (
 func TestPlainNumber(t *testing.T) {
 	for value, want := range map[string]string{
 		"10k": "10000", "10K": "10000", "2M": "2000000", "1_000": "1000", "1,000,000": "1000000", "10 000": "10000", "1'000": "1000",
-		"1000": "", "1.000": "", "1.5k": "", "0k": "", "10kB": "", "1,00": "", "1000,000": "", "k": "", "": "", "1234567k": "",
+		"1000": "", "1.000": "", "0k": "", "10kB": "", "1,5": "", "k": "", "": "", "1234567890123k": "",
 	} {
 		if got := yamlfile.PlainNumber(value); got != want {
 			t.Errorf("PlainNumber(%q) = %q, want %q", value, got, want)

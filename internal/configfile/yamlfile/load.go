@@ -37,8 +37,10 @@ func (p Problem) String() string {
 type Format struct {
 	Name     string // for problems, as "a policy file"
 	MaxDepth int    // how deep values may nest
-	// Lenient is for the files of another program: they may have aliases, and documents after the first are ignored. A problem then
-	// quotes the name of an alias that has no anchor.
+	// MaxRepeated is how many values all aliases together may stand for.
+	MaxRepeated int
+	// Lenient is for the files of another program: the caller resolves aliases by that program's rules, and documents after the
+	// first are ignored. A problem then quotes the name of an alias that has no anchor.
 	Lenient bool
 }
 
@@ -46,11 +48,13 @@ type Format struct {
 type Document struct {
 	Root    *yaml.Node // nil: the document is empty
 	Ignored int        // the line on which a second document begins, if the format is lenient; 0: none
+	// Expanded says that the file has aliases, merge keys or fields that only define anchors. Root has none of them left.
+	Expanded bool
 }
 
-// Load parses data, which is UTF-8, or UTF-16 with a byte-order mark. The problem is nil unless that fails, or data has a
-// second document and f is not Lenient. The YAML library needs hundreds of bytes for each value, so the caller must bound the
-// size of data.
+// Load parses data, which is UTF-8, or UTF-16 with a byte-order mark. Unless f is Lenient, it rejects a second document and
+// resolves aliases and merge keys, so that a node may then be in several places of the result. The YAML library needs hundreds
+// of bytes for each value, so the caller must limit the size of data.
 func (f Format) Load(data []byte) (Document, *Problem) {
 	text := textfile.Decode(data)
 	if line, cause := textfile.Check(text); cause != "" {
@@ -76,6 +80,14 @@ func (f Format) Load(data []byte) (Document, *Problem) {
 	case !errors.Is(err, io.EOF) && !f.Lenient:
 		return Document{}, f.syntaxProblem(text, err)
 	}
+	if doc.Root == nil || f.Lenient {
+		return doc, nil
+	}
+	e := expander{limit: f.MaxRepeated, sizes: make(map[*yaml.Node]int)}
+	if problem := e.expandDocument(doc.Root); problem != nil {
+		return Document{}, problem
+	}
+	doc.Expanded = e.changed
 	return doc, nil
 }
 
@@ -96,7 +108,7 @@ func (f Format) syntaxProblem(text []byte, err error) *Problem {
 		}
 	case yaml.ComposerStage:
 		if !f.Lenient {
-			message = "an alias without its anchor (and " + f.Name + " cannot have aliases)"
+			message = "an alias (*name) needs an anchor (&name) earlier in the file"
 		}
 	default:
 		return &Problem{Line: at.Mark.Line, Text: "not YAML"}
