@@ -28,6 +28,8 @@ const (
 	TableFull Reason = 7
 	// The lookup of the key in your application is still in progress, or has failed.
 	LookupPending Reason = 8
+	// The request uses a meter that is `none` in the key's plan, so waiting doesn't help.
+	NotInPlan Reason = 9
 )
 
 // String returns the reason as in the API, in lower case and without its prefix: rate_limited.
@@ -51,6 +53,8 @@ func (r Reason) String() string {
 		return "table_full"
 	case LookupPending:
 		return "lookup_pending"
+	case NotInPlan:
+		return "not_in_plan"
 	}
 	return "reason_" + strconv.Itoa(int(r))
 }

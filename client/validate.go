@@ -80,7 +80,7 @@ func checkTier(tier string, limits Limits) *Error {
 		return checkMeterLimits(text)
 	}
 	if len(text) > maxTier {
-		text = tierfield.WithoutRenewalDay(text)
+		text, _, _ = strings.Cut(tierfield.WithoutRenewalDay(text), "~=") // see tierfield.Check
 	}
 	return checkText("/tier", text, maxTier)
 }

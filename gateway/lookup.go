@@ -68,7 +68,7 @@ func (c *caller) verifyListed(in *request) {
 		o, _ := cache.Listed(p, listed)
 		plan = plan.In(o, c.SharesLimits())
 	}
-	if plan = plan.RestrictedBy(answer.Plan()); plan.Status != c.Status {
+	if plan = plan.Over(answer.Plan()); plan.Status != c.Status {
 		plan.Source = account.Application // the nodes may not know that, and would count the rejected request
 	}
 	c.UsePlan(p, plan)

@@ -22,7 +22,7 @@ type Decision struct {
 	// Repeat says that the check is allowed because an earlier try was counted: see [CheckID].
 	Repeat bool
 	// Limit is the limit of the window that has the fewest units remaining. Of several such windows it is the one
-	// that takes longest to have more, then the first.
+	// that takes longest to have more, then the first. It is 0 if the tier has no windows, and so is Remaining.
 	Limit uint32
 	// Remaining is how many more units would pass now.
 	Remaining uint32
@@ -242,6 +242,9 @@ func (ev *evaluation) wait(cost uint32) time.Duration {
 // report sets Limit, Remaining and Reset of d; Reset stays as it is if no unit is used. If d.RetryAfter is not 0, the caller must
 // set d.Reset to it afterwards. ev must have measured; after admit it reports what is left then.
 func (ev *evaluation) report(d *Decision) {
+	if ev.tier.n == 0 {
+		return
+	}
 	lowest := ev.usage[0].remaining(ev.tier.windows[0])
 	for i := 1; i < ev.tier.n; i++ {
 		lowest = min(lowest, ev.usage[i].remaining(ev.tier.windows[i]))

@@ -97,7 +97,9 @@ func (p *partition) checkMetersFast(check *KeyCheck, meters Meters, now Instant,
 		}
 	}
 	p.raiseLargest(check.Tier.maxLimit, now)
-	if !p.checkFast(p.find(check.Key.ID), check.Tier, check.Cost, now, d) {
+	if check.Tier.n == 0 {
+		d.Allowed, d.Exactness = true, Exact
+	} else if !p.checkFast(p.find(check.Key.ID), check.Tier, check.Cost, now, d) {
 		return false
 	}
 	for i := range meters {

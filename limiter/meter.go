@@ -36,7 +36,7 @@ type Meter struct {
 	MinCost Cost
 
 	// Decision is what this meter says by itself, also of a shadow tier. Its cost was counted only if the call as a whole was allowed. A meter
-	// that the tier lacks allows all, counts nothing, and has a Limit of 0.
+	// that the tier lacks counts nothing, and has a Limit of 0. It allows all, unless the tier excludes it.
 	Decision
 	Reserved   uint32        // with ReasonRateLimited: the estimates that leases may give back to the window with the longest wait
 	HasMinCost bool          // see MinCost
@@ -67,8 +67,8 @@ func (ms Meters) allow() bool {
 }
 
 // join makes d, which is what the tier's windows say, the decision of the whole call, in place. With no meters d stays. The
-// meters must have been decided. If one denies, d is a denial. Of several denials by windows and meters, one that no wait helps
-// prevails, else the one with the longest wait; each prevails over the lack of a slot. Exactness becomes the least sure of all.
+// meters must have been decided. If one denies, d is a denial. Of several denials by windows and meters, an excluded meter
+// prevails, else one that no wait helps, else the one with the longest wait; each prevails over the lack of a slot. Exactness becomes the least sure of all.
 // Limit and Remaining stay.
 func (ms Meters) join(d *Decision) {
 	earliest := cmp.Or(d.EarlyRetryAfter, d.RetryAfter)
@@ -76,7 +76,7 @@ func (ms Meters) join(d *Decision) {
 		m := &ms[i]
 		earliest = max(earliest, cmp.Or(m.EarlyRetryAfter, m.RetryAfter))
 		d.Exactness, d.FullRetryAfter = max(d.Exactness, m.Exactness), max(d.FullRetryAfter, m.FullRetryAfter)
-		if !m.Allowed && (d.Allowed || d.Reason == ReasonConcurrencyLimited || d.RetryAfter > 0 && (m.RetryAfter == 0 || m.RetryAfter > d.RetryAfter)) {
+		if !m.Allowed && (d.Allowed || d.Reason == ReasonConcurrencyLimited || m.Reason == ReasonNotInPlan || d.RetryAfter > 0 && (m.RetryAfter == 0 || m.RetryAfter > d.RetryAfter)) {
 			if d.Allowed, d.Reason, d.RetryAfter = false, m.Reason, m.RetryAfter; m.RetryAfter > 0 {
 				d.Reset, d.ResetDate, d.ResetAt, d.FixedReset = m.RetryAfter, m.ResetDate, m.ResetAt, m.FixedReset
 			}
@@ -92,7 +92,7 @@ func (ms Meters) join(d *Decision) {
 // with the longest wait. It returns nil if the call was allowed, or denied by something else. The result points into ms.
 func (ms Meters) Denier(d *Decision) *Meter {
 	for i := range ms {
-		if m := &ms[i]; !d.Allowed && !m.Allowed && m.Limit > 0 && m.Reason == d.Reason && m.RetryAfter == d.RetryAfter {
+		if m := &ms[i]; !d.Allowed && !m.Allowed && (m.Limit > 0 || m.Reason == ReasonNotInPlan) && m.Reason == d.Reason && m.RetryAfter == d.RetryAfter {
 			return m
 		}
 	}
@@ -142,8 +142,11 @@ func (t *Tier) addMeters(specs []MeterSpec) error {
 		return fmt.Errorf("meters: there are %d, must be at most %d", len(specs), MaxTierMeters)
 	}
 	for i, spec := range specs {
-		if spec.Name == "" || t.Meter(spec.Name) != nil {
+		if spec.Name == "" || t.Meter(spec.Name) != nil || t.Excludes(spec.Name) {
 			return fmt.Errorf("meters[%d]: name must not be empty, nor that of another meter", i)
+		}
+		if len(spec.Windows) == 0 {
+			return fmt.Errorf("meters[%d]: windows: there are 0, must be 1 to %d", i, MaxWindows)
 		}
 		m, err := newTier(TierSpec{
 			Name: t.spec.Name, Windows: spec.Windows, Shadow: t.spec.Shadow, Kind: t.spec.MeterKinds[spec.Name], Zone: t.spec.Zone,
@@ -170,7 +173,7 @@ type meterTally struct {
 }
 
 // decideMeters decides each of the meters for the key k by itself, sets its answer in meters, and counts nothing. A meter that
-// tier lacks is allowed. For each other one it appends a tally, which points into meters, to tallies, which may be nil, and
+// tier lacks is allowed unless it is excluded. For each other one it appends a tally, which points into meters, to tallies, which may be nil, and
 // returns that. The caller must conclude each, also after a denial, and insert the missing record of one that is to be counted.
 // The key's partition must be locked, and mayDecide true.
 func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, sponsor Sponsor, meters Meters, now Instant) []meterTally {
@@ -179,7 +182,9 @@ func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, sponsor Sp
 		m.Decision, m.Reserved, m.Fitted, m.Windows = Decision{}, 0, false, nil
 		of := tier.Meter(m.Name)
 		if of == nil {
-			m.Allowed = true
+			if m.Allowed = !tier.Excludes(m.Name); !m.Allowed {
+				m.Reason = ReasonNotInPlan
+			}
 			continue
 		}
 		tallies = append(tallies, meterTally{Meter: m})

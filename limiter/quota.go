@@ -75,6 +75,18 @@ func (q Quota) All() iter.Seq2[string, uint32] {
 	}
 }
 
+// Without returns q without its limits for these names.
+func (q Quota) Without(names []string) Quota {
+	if q.text == "" || len(names) == 0 {
+		return q
+	}
+	pairs := slices.DeleteFunc(strings.Split(q.text, ","), func(pair string) bool {
+		name, _, _ := strings.Cut(pair, "=")
+		return slices.Contains(names, name)
+	})
+	return Quota{strings.Join(pairs, ",")}
+}
+
 // Quota returns the argument of [Tier.WithQuota] that made t or the tier whose meter t is, or zero.
 func (t *Tier) Quota() Quota { return t.quota }
 
@@ -107,10 +119,10 @@ func (t *Tier) WithQuota(q Quota) *Tier {
 func (t *Tier) newWithQuota(q Quota) *Tier {
 	q.text = strings.Clone(q.text) // it may be part of a message
 	limits := maps.Collect(q.All())
-	spec := t.spec
+	spec := t.Spec()
 	spec.Windows = withMonthlyLimit(spec.Windows, limits[QuotaRequests])
-	for _, m := range t.meters {
-		spec.Meters = append(spec.Meters, MeterSpec{m.meter, withMonthlyLimit(m.spec.Windows, limits[m.meter])})
+	for i, m := range spec.Meters {
+		spec.Meters[i].Windows = withMonthlyLimit(m.Windows, limits[m.Name])
 	}
 	variant, _ := NewTier(spec) // t is valid, and so are the limits
 	variant.quota, variant.quotas = q, t.quotas

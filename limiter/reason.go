@@ -28,12 +28,14 @@ const (
 	ReasonTableFull Reason = 7
 	// The lookup of the key in your application is still in progress, or has failed.
 	ReasonLookupPending Reason = 8
+	// The request uses a meter that is `none` in the key's plan, so waiting doesn't help.
+	ReasonNotInPlan Reason = 9
 )
 
 // MaxReasons is above every reason, and has room for those of later releases.
 const MaxReasons = 16
 
-var _ [MaxReasons - 9]struct{} // they must fit
+var _ [MaxReasons - 10]struct{} // they must fit
 
 // String returns the reason as in the API, in lower case and without its prefix: rate_limited.
 func (r Reason) String() string {
@@ -56,6 +58,8 @@ func (r Reason) String() string {
 		return "table_full"
 	case ReasonLookupPending:
 		return "lookup_pending"
+	case ReasonNotInPlan:
+		return "not_in_plan"
 	}
 	return "reason_" + strconv.Itoa(int(r))
 }

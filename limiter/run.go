@@ -114,7 +114,7 @@ func (t *Table) Acquire(a *Acquisition, now Instant) (Grant, error) {
 // tableFull returns the answer to an acquisition for whose key or lease there is no room. inUse is how many slots the key has taken.
 func (a *Acquisition) tableFull(inUse uint32) Grant {
 	return Grant{Reason: ReasonTableFull, Exactness: Degraded, InUse: inUse, Limit: a.Tier.Concurrent(), Decision: Decision{
-		Reason: ReasonTableFull, Exactness: Degraded, Limit: a.Tier.Limit(),
+		Reason: ReasonTableFull, Exactness: Degraded, Limit: a.Tier.ShownLimit(),
 	}}
 }
 

@@ -74,6 +74,10 @@ func (t *Table) checkPlain(p *partition, id Identity, tier *Tier, cost Cost, now
 	if p.checkFast(r, tier, cost, now, d) || tier.hasCalendar && t.checkCalendarFast(p, r, tier, cost, now, d) {
 		return true
 	}
+	if tier.n == 0 {
+		d.Allowed, d.Exactness = true, Exact
+		return false
+	}
 	ev := evaluation{tier: tier, h: p.history(r), now: now}
 	return t.checkLocked(p, id, &ev, cost, d)
 }
@@ -89,6 +93,10 @@ func (t *Table) Explain(k Key, tier *Tier, cost Cost, now Instant) (d Decision, 
 	now = p.advanceClock(now)
 	d.Permit = p.permit
 	if !t.mayDecide(p, now) {
+		return d, nil
+	}
+	if tier.n == 0 {
+		d.Allowed, d.Exactness = true, Exact
 		return d, nil
 	}
 	p.raiseLargest(tier.maxLimit, now)

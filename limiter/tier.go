@@ -3,6 +3,7 @@ package limiter
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 )
 
@@ -64,7 +65,7 @@ func (w Window) validate() error {
 // A TierSpec says what a tier allows. NewTier makes a Tier of it.
 type TierSpec struct {
 	Name       string        // 1 to MaxTierName bytes
-	Windows    []Window      // one to MaxWindows; a request must fit all of them
+	Windows    []Window      // up to MaxWindows; a request must fit all of them
 	Concurrent uint32        // runs at a time, 0 (no runs) to MaxConcurrent
 	MaxBody    int64         // bytes of upload that a gateway lets through; 0: not limited
 	RetryHint  time.Duration // longest wait told to a denied run; 0: DefaultRunRetryHint
@@ -75,6 +76,9 @@ type TierSpec struct {
 	Kind       Kind            // of Windows
 	MeterKinds map[string]Kind // by name, of the Meters whose windows don't slide
 	Zone       *time.Location  // in which the calendar windows of the tier and its meters begin; nil: UTC
+
+	UnlimitedRuns bool     // Concurrent is ignored: see [Tier.UnlimitedRuns]
+	Excluded      []string // meters that no call may name; none of them may be in Meters
 }
 
 // A Tier is a named policy, checked and ready to decide by. It is immutable and may be shared.
@@ -143,7 +147,10 @@ func NewTier(spec TierSpec) (*Tier, error) {
 	if spec.Name == "" || len(spec.Name) > longestName {
 		return nil, fmt.Errorf("name has %d bytes, must have 1 to %d", len(spec.Name), longestName)
 	}
-	spec.MeterKinds = maps.Clone(spec.MeterKinds)
+	if spec.UnlimitedRuns {
+		spec.Concurrent = MaxConcurrent
+	}
+	spec.MeterKinds, spec.Excluded = maps.Clone(spec.MeterKinds), slices.Sorted(slices.Values(spec.Excluded))
 	maps.DeleteFunc(spec.MeterKinds, func(_ string, k Kind) bool { return k.IsSliding() })
 	t, err := newTier(spec)
 	if err != nil {
@@ -160,8 +167,8 @@ func NewTier(spec TierSpec) (*Tier, error) {
 // and makes no meters: NewTier does both. It copies spec.Windows, and takes DefaultRunRetryHint if RetryHint is 0.
 func newTier(spec TierSpec) (*Tier, error) {
 	switch {
-	case len(spec.Windows) < 1 || len(spec.Windows) > MaxWindows:
-		return nil, fmt.Errorf("windows: there are %d, must be 1 to %d", len(spec.Windows), MaxWindows)
+	case len(spec.Windows) > MaxWindows:
+		return nil, fmt.Errorf("windows: there are %d, must be at most %d", len(spec.Windows), MaxWindows)
 	case spec.Concurrent > MaxConcurrent:
 		return nil, fmt.Errorf("concurrent is %d, must be from 0 to %d", spec.Concurrent, MaxConcurrent)
 	case spec.MaxBody < 0:
@@ -176,7 +183,7 @@ func newTier(spec TierSpec) (*Tier, error) {
 		spec.RetryHint = DefaultRunRetryHint
 	}
 	spec.Windows = append([]Window(nil), spec.Windows...)
-	t := &Tier{spec: spec, n: len(spec.Windows), minLimit: spec.Windows[0].Limit, ref: spec.Name, renewsOn: 1}
+	t := &Tier{spec: spec, n: len(spec.Windows), minLimit: MaxLimit, ref: spec.Name, renewsOn: 1}
 	t.class, t.classes = ClassCustomer, new(classVariants)
 	if spec.Variant != "" {
 		t.ref += "~" + spec.Variant
@@ -237,6 +244,17 @@ func (t *Tier) setBucket(i int, refill Rate, burst uint32) {
 	t.spec.Kind.Refill, t.spec.Windows[i] = refill, refill.Bucket(burst)
 	t.windows[i] = window{limit: burst, kind: bucketWindow, per: t.bucket.fill}
 	t.longest, t.reach = t.bucket.retention, t.bucket.fill
+}
+
+// Spec returns a spec from which NewTier makes a tier with the limits of t. It doesn't have the renewal
+// day. t must not be a meter. The caller owns the spec's Meters and MeterKinds, but no list of windows.
+func (t *Tier) Spec() TierSpec {
+	spec := t.spec
+	spec.MeterKinds = maps.Clone(spec.MeterKinds)
+	for _, m := range t.meters {
+		spec.Meters = append(spec.Meters, MeterSpec{m.meter, m.spec.Windows})
+	}
+	return spec
 }
 
 // LargestLimit returns how many units a history must keep for the tier's windows, for Config.LargestLimit.
@@ -310,5 +328,5 @@ func (t *Tier) RunRetryAfter(freesIn time.Duration, u float64) time.Duration {
 }
 
 // Limit returns the smallest limit of the tier's windows, in units: what remains for a key that was never
-// seen.
+// seen. It is MaxLimit if the tier has no windows, because any cost can pass then.
 func (t *Tier) Limit() uint32 { return t.minLimit }

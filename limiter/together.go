@@ -96,6 +96,9 @@ func (t *Table) checkAllLocked(keys []checkedKey, now Instant) (allowed bool) {
 	allFit := true
 	for i := range keys {
 		k := &keys[i]
+		if k.Tier.n == 0 {
+			k.Cost = 0 // no window would read it
+		}
 		k.firstMeter = len(meters)
 		meters = t.decideMeters(meters, k.Key, k.Tier, k.Sponsor, k.named, now)
 		k.endMeter = len(meters)

@@ -5,9 +5,12 @@ import (
 	"slices"
 )
 
-// policyFields are the fields of the policy file for which a hello has an ability. A node of 0.6.0 rejects a
+// policyFields are the features of the policy file for which a hello has an ability. A node rejects a
 // policy with one of them unless every member announces it.
-var policyFields = []string{"any_key", "burst", "fixed", "time_zone", "spelled-out values", "YAML aliases"}
+var policyFields = []string{
+	"any_key", "burst", "fixed", "time_zone",
+	"spelled-out values", "YAML aliases", "unlimited", "none", "tiers without windows", "keys without a tier",
+}
 
 func abilityFor(policyField string) string { return "policy:" + policyField }
 

@@ -166,14 +166,14 @@ func TestTheMostSevereStatusWins(t *testing.T) {
 				other, err := account.OfEntry(p, &account.Entry{
 					Key: account.Terms{Tier: "key", Status: ofKey}, OrganizationID: "o", Organization: account.Terms{Tier: "app", Status: ofOrganization},
 				})
-				got := listed.RestrictedBy(other)
+				got := listed.Over(other)
 				if err != nil || got.Refusal() != reasons[max(i, j, k)] || got.Tier != listed.Tier || got.Source != account.Policy {
 					t.Errorf("%v, %v, %v: got %+v, %v", own, ofKey, ofOrganization, got, err)
 				}
 			}
 		}
 		for _, silent := range []account.Plan{account.Unverified(), {Source: account.Application}} {
-			if got := listed.RestrictedBy(silent); got != listed {
+			if got := listed.Over(silent); got != listed {
 				t.Errorf("%v without an entry: got %+v", own, got)
 			}
 		}

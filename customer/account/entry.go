@@ -18,7 +18,7 @@ type Entry struct {
 
 // Terms are the fields that an entry has for a key or for an organization.
 type Terms struct {
-	Tier     string // a tier's name, or limits
+	Tier     string // a tier's name, limits, or both: see policy.WithLimits
 	Name     string
 	Quota    limiter.Quota
 	Status   policy.Status // Unknown if there is none
@@ -29,7 +29,7 @@ type Terms struct {
 func TermsOf(tier *limiter.Tier, status policy.Status, name string) Terms {
 	t := Terms{Status: status, Name: name}
 	if tier != nil {
-		t.Tier, t.Quota = policy.NameWithRenewalDay(tier), tier.Quota()
+		t.Tier, t.Quota = tier.Ref(), tier.Quota()
 	}
 	return t
 }
@@ -39,14 +39,16 @@ func (e *Entry) SharesLimits() bool {
 	return e.OrganizationID != "" && (e.Key.Tier == "" || e.Key.Tier == policy.OrganizationTier)
 }
 
-// OfEntry returns the plan of a looked-up key. It fails if the key is active, and it or its organization
-// needs a tier that p lacks or doesn't allow. It allocates only for an error, or for a quota or limits that
-// were not used recently.
+// OfEntry returns the plan of a looked-up key that the policy doesn't list. It fails if the key is active,
+// and it or its organization needs a tier that p lacks or doesn't allow. It allocates only for an error,
+// or for a quota or limits that were not used recently.
 func OfEntry(p *policy.Policy, e *Entry) (Plan, error) {
 	plan := Plan{Status: e.Key.Status, Source: Application}
+	lookedUp := policy.Layer{Quota: e.Key.Quota, RenewsOn: e.Key.RenewsOn}
+	layers := policy.Layers{LookedUp: &lookedUp}
 	var err error
 	if !e.SharesLimits() {
-		plan.Tier, err = e.Key.Resolve(p)
+		lookedUp.Tier, err = e.Key.tier(p)
 	}
 	if e.OrganizationID != "" {
 		o, organizationErr := Organization(p, e.OrganizationID, e.Organization)
@@ -54,9 +56,13 @@ func OfEntry(p *policy.Policy, e *Entry) (Plan, error) {
 		if err == nil && organizationErr != nil && plan.Status == policy.Active {
 			err = fmt.Errorf("organization: %w", organizationErr)
 		}
+		layers.Organization = &o
 	}
 	if err != nil && plan.Status == policy.Active {
 		return Plan{}, err
+	}
+	if lookedUp.Tier != nil || e.SharesLimits() { // a blocked key needs no tier
+		plan.Tier, plan.RenewsOn, _ = layers.Resolve()
 	}
 	return plan, nil
 }
@@ -71,7 +77,7 @@ func Organization(p *policy.Policy, id string, t Terms) (policy.Organization, er
 		return o, nil
 	}
 	tier, err := t.Resolve(p)
-	return policy.Organization{Name: id, DisplayName: t.Name, Status: t.Status, Tier: tier}, err
+	return policy.Organization{Name: id, DisplayName: t.Name, Status: t.Status, Tier: tier, RenewsOn: t.RenewsOn}, err
 }
 
 var errNoTier = errors.New("has neither tier nor limits: return one of the two")
@@ -79,6 +85,15 @@ var errNoTier = errors.New("has neither tier nor limits: return one of the two")
 // Resolve returns the tier of t, with its billing day and its quota. Limits of the quota for which the
 // tier has no monthly window have no effect. The error begins with the name of the field.
 func (t *Terms) Resolve(p *policy.Policy) (*limiter.Tier, error) {
+	tier, err := t.tier(p)
+	if err != nil {
+		return nil, err
+	}
+	return tier.RenewingOn(int(t.RenewsOn)).WithQuota(t.Quota), nil
+}
+
+// tier is Resolve without the billing day and the quota.
+func (t *Terms) tier(p *policy.Policy) (*limiter.Tier, error) {
 	if t.Tier == "" {
 		return nil, errNoTier
 	}
@@ -86,13 +101,14 @@ func (t *Terms) Resolve(p *policy.Policy) (*limiter.Tier, error) {
 		return nil, errors.New("tier: " + t.Tier + " is only valid for a key that has an organization")
 	}
 	tier, err := p.OfLookup(t.Tier)
-	switch {
-	case err == nil:
-		return tier.RenewingOn(int(t.RenewsOn)).WithQuota(t.Quota), nil
-	case policy.IsCallLimits(t.Tier):
+	if err == nil {
+		return tier, nil
+	}
+	switch name, limits := policy.CutLimits(t.Tier); {
+	case policy.IsCallLimits(t.Tier), limits != "" && !errors.Is(err, policy.ErrUnknownTier):
 		return nil, fmt.Errorf("limits: %w", err)
-	case policy.Showable(t.Tier):
-		return nil, fmt.Errorf("tier: the policy has no tier %s: add the tier, or fix the application", t.Tier)
+	case policy.Showable(name):
+		return nil, fmt.Errorf("tier: the policy has no tier %s: add the tier, or fix the application", name)
 	}
 	return nil, errors.New("tier: the policy has no tier with this name: add the tier, or fix the application")
 }

@@ -1,7 +1,7 @@
 // Package account computes a customer's plan (its status, tier, quotas and organization) from the
 // policy and the result of a key lookup.
 //
-// It is the only place with that rule. Checks, usage reports, the admin API and the gateway get their
+// [policy.Layers] says which source wins, and nothing else applies that rule. Checks, usage reports, the admin API and the gateway get their
 // entries in different ways, and all pass them to the functions here, which are pure.
 package account
 
@@ -20,8 +20,12 @@ type Plan struct {
 	Status policy.Status
 	Source Source
 	Counts Counts
+	// RenewsOn is the key's billing day, or else its organization's. It is 0 if none is set.
+	RenewsOn uint8
 	// Organization is the key's organization, or the one that the plan belongs to. It is zero if there is none.
 	Organization policy.Organization
+
+	entry *policy.Layer // nil unless the policy lists the key
 }
 
 // A Source says who has chosen a plan.
@@ -50,7 +54,7 @@ const (
 
 // OfKey returns the plan of a key that is not looked up.
 func OfKey(r *policy.Resolution) Plan {
-	plan := Plan{Tier: r.Tier, Status: r.Status}
+	plan := Plan{Tier: r.Tier, Status: r.Status, RenewsOn: r.RenewsOn, entry: r.Entry}
 	if r.Known {
 		plan.Source = Policy
 	}
@@ -62,7 +66,7 @@ func OfKey(r *policy.Resolution) Plan {
 
 // OfOrganization returns the plan of an organization itself.
 func OfOrganization(o policy.Organization, source Source) Plan {
-	return Plan{Tier: o.Tier, Status: o.Status, Source: source, Counts: OrganizationCount, Organization: o}
+	return Plan{Tier: o.Tier, Status: o.Status, Source: source, Counts: OrganizationCount, RenewsOn: o.RenewsOn, Organization: o}
 }
 
 // Unverified returns the plan of a key or an organization about which the application has said nothing.
@@ -73,18 +77,22 @@ func Unverified() Plan { return Plan{Source: Nobody} }
 func (p Plan) In(o policy.Organization, shared bool) Plan {
 	p.Organization, p.Status, p.Counts = o, p.Status.Within(o.Status), BothCounts
 	if shared {
-		p.Tier, p.Counts = o.Tier, SharedCount
+		p.Tier, p.RenewsOn, p.Counts = o.Tier, o.RenewsOn, SharedCount
 	}
 	return p
 }
 
-// RestrictedBy returns p with the more severe of its own status and that of other. p comes from the
-// policy, a gateway or the call, and keeps its limits. other is what the application or this
-// process's policy says about the same key or organization.
+// Over returns the plan that results from p and other. p comes from the policy, a gateway or the call. other
+// is what the application or this process's policy says about the same key or organization. The more
+// severe status applies. A listed key also gets from the application what its entry doesn't name. Any other
+// plan keeps its limits.
 //
 // If other has no result, p applies unchanged. So it does if the application doesn't have the key,
 // except that a gateway's plan is only a copy of the application's entry, and ends with it.
-func (p Plan) RestrictedBy(other Plan) Plan {
+func (p Plan) Over(other Plan) Plan {
+	if p.entry != nil && other.Source == Application && other.Tier != nil && other.Counts != OrganizationCount {
+		p = p.withLookup(&other)
+	}
 	switch {
 	case p.Status == policy.Unknown: // the key is rejected already, and stays so
 	case other.Source == Application && other.Status == policy.Unknown:
@@ -97,6 +105,45 @@ func (p Plan) RestrictedBy(other Plan) Plan {
 		}
 	}
 	return p
+}
+
+// withLookup returns the plan of a listed key for which the application has the plan lookedUp. The key keeps
+// its entry if the entry's windows can't be combined with the application's tier.
+func (p Plan) withLookup(lookedUp *Plan) Plan {
+	var layer policy.Layer
+	if lookedUp.Counts != SharedCount {
+		layer = policy.Layer{Tier: lookedUp.Tier, Quota: lookedUp.Tier.Quota()}
+		if lookedUp.RenewsOn != lookedUp.Organization.RenewsOn { // else it is not the key's own
+			layer.RenewsOn = lookedUp.RenewsOn
+		}
+	}
+	o, layers := p.Organization, policy.Layers{LookedUp: &layer, Listed: p.entry}
+	if o.Name == "" || o.Name == lookedUp.Organization.Name {
+		o = lookedUp.Organization
+		o.Status = o.Status.Within(p.Organization.Status)
+	}
+	if o.Tier != nil {
+		layers.Organization = &o
+	}
+	tier, renewsOn, shared := layers.Resolve()
+	if tier == nil || o.Tier == nil && p.Counts != OwnCount {
+		return p
+	}
+	if p.Tier, p.RenewsOn = tier, renewsOn; o.Tier != nil {
+		p = p.In(o, shared)
+	}
+	return p
+}
+
+// MaxBody returns the size of the largest request body, or 0 if there is no limit. Custom limits have no
+// such setting, so a customer who has only those gets that of its organization's tier or the default tier.
+func (p *Plan) MaxBody(rules *policy.Policy) int64 {
+	for _, tier := range [...]*limiter.Tier{p.Tier, p.Organization.Tier, rules.DefaultTier()} {
+		if tier != nil && (p.Source == Caller || !policy.IsCallLimits(tier.Name())) {
+			return tier.MaxBody()
+		}
+	}
+	return 0
 }
 
 // OfItsOrganization returns the plan of the key's organization. If the key may not be used, the
@@ -154,7 +201,7 @@ func (p *Plan) Subject() contract.Subject {
 
 // Resolution returns the plan in the form that the policy has for listed keys.
 func (p Plan) Resolution() policy.Resolution {
-	r := policy.Resolution{Tier: p.Tier, Status: p.Status, OrganizationOnly: p.Counts == SharedCount}
+	r := policy.Resolution{Tier: p.Tier, Status: p.Status, RenewsOn: p.RenewsOn, Entry: p.entry, OrganizationOnly: p.Counts == SharedCount}
 	if p.Counts == SharedCount || p.Counts == BothCounts {
 		r.Organization = &p.Organization
 	}

@@ -24,6 +24,7 @@ type Answer struct {
 	// OrganizationOnly says that the key has no limits of its own. Its requests count only for the
 	// Organization, and Tier is the organization's.
 	OrganizationOnly bool
+	RenewsOn         uint8 // as in account.Plan
 }
 
 // Plan returns the key's plan.
@@ -31,7 +32,7 @@ func (a *Answer) Plan() account.Plan {
 	if !a.Answered {
 		return account.Unverified()
 	}
-	plan := account.Plan{Tier: a.Tier, Status: a.Status, Source: account.Application}
+	plan := account.Plan{Tier: a.Tier, Status: a.Status, RenewsOn: a.RenewsOn, Source: account.Application}
 	if a.Organization.Name != "" {
 		plan = plan.In(a.Organization, a.OrganizationOnly)
 	}
@@ -41,7 +42,7 @@ func (a *Answer) Plan() account.Plan {
 // unknownKey is the answer about a key that the application doesn't have.
 var unknownKey = Answer{Answered: true, Status: policy.Unknown}
 
-// The texts of a record. A tier is a tier's name, or limits. A quota is a limiter.Quota's String.
+// The texts of a record. A tier is as in account.Terms. A quota is a limiter.Quota's String.
 const (
 	tierText = iota
 	nameText
@@ -130,7 +131,7 @@ func (r *record) resolve(p *policy.Policy) (Answer, error) {
 		return Answer{}, err
 	}
 	return Answer{
-		Answered: true, Status: plan.Status, Tier: plan.Tier, Name: e.Key.Name,
+		Answered: true, Status: plan.Status, Tier: plan.Tier, Name: e.Key.Name, RenewsOn: plan.RenewsOn,
 		Organization: plan.Organization, OrganizationOnly: plan.Counts == account.SharedCount,
 	}, nil
 }

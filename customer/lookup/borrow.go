@@ -108,10 +108,12 @@ func recordOf(p *policy.Policy, a *Answer) (record, bool) {
 	} else if own == nil && a.Status == policy.Active {
 		return record{}, false // p lacks the key's tier, and a record without one would have only the organization's limits
 	}
-	r := newRecord(&account.Entry{
+	e := account.Entry{
 		Key:            account.TermsOf(own, a.Status, a.Name),
 		OrganizationID: o.Name, Organization: account.TermsOf(o.Tier, o.Status, o.DisplayName),
-	})
+	}
+	e.Key.RenewsOn, e.Organization.RenewsOn = a.RenewsOn, o.RenewsOn
+	r := newRecord(&e)
 	_, err := r.resolve(p)
 	return r, err == nil && r.exists()
 }

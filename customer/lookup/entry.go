@@ -126,8 +126,8 @@ func (f *fields) checkTier(t *account.Terms, p *policy.Policy) {
 		return
 	}
 	checked := *t
-	if policy.IsCallLimits(t.Tier) {
-		checked.Tier = strings.Clone(t.Tier) // p may keep the text
+	if strings.Contains(t.Tier, "=") {
+		checked.Tier = strings.Clone(t.Tier) // p may keep the text of limits
 	}
 	if _, err := checked.Resolve(p); err != nil {
 		if f.path == organizationPath {

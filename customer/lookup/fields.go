@@ -142,11 +142,11 @@ func (f *fields) readStatus() policy.Status {
 	return policy.Unrecognized
 }
 
-// readTier returns the field tier or else the field limits, or "" if that is unusable.
+// readTier returns the fields tier and limits as account.Terms has them, or "" if that is unusable.
 func (f *fields) readTier() string {
 	tier := f.readText(badTier, "tier", f.tier)
 	switch {
-	case len(tier) > limiter.MaxTierName || policy.IsCallLimits(tier):
+	case len(tier) > limiter.MaxTierName || strings.Contains(tier, "="):
 		f.fail(badTier, "tier", "must be the name of a tier in the policy: put limits in the limits field")
 		return ""
 	case tier == "":
@@ -155,8 +155,10 @@ func (f *fields) readTier() string {
 	case tier == policy.OrganizationTier: // the limits would restrict the key further
 		f.fail(badTier, "tier", "cannot be combined with limits: return only one of the two")
 		return ""
+	case !policy.IsCallLimits(f.limits.text()) || len(f.limits.text()) > limiter.MaxLimitsName:
+		f.fail(adjusted, "limits", "must be text such as =600/1m;20, so only the tier applies")
 	default:
-		f.fail(adjusted, "limits", "cannot be combined with a tier, so only the tier applies: return only one of the two")
+		return policy.WithLimits(tier, f.limits.text())
 	}
 	return tier
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/limiter"
 )
 
 // removedTiers finds the tiers that the policy no longer has, but customers do. The process keeps such
@@ -116,9 +115,9 @@ func (r *record) activeTiers(p *policy.Policy) []string {
 	if r.status.Within(r.organizationStatus) != policy.Active {
 		return names
 	}
-	names[0], _ = limiter.CutRenewalDay(r.text(tierText))
+	names[0], _ = policy.CutLimits(r.text(tierText))
 	if _, listed := p.Organization(r.text(organizationText)); !listed {
-		names[1], _ = limiter.CutRenewalDay(r.text(organizationTierText))
+		names[1], _ = policy.CutLimits(r.text(organizationTierText))
 	}
 	return names
 }

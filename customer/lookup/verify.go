@@ -24,7 +24,7 @@ const Patience = time.Second
 var noObjection = record{status: policy.Active}
 
 // Verify is Get for a key that is served even without an answer. Pass the answer's plan to
-// [account.Plan.RestrictedBy]. If the Pending is not nil, the Answer is the last one, and a caller
+// [account.Plan.Over]. If the Pending is not nil, the Answer is the last one, and a caller
 // that can wait should pass the Pending to [Wait] and then use [Pending.Verified]. Wait then returns
 // when the lookup is older than patience, at the latest.
 func (c *Cache) Verify(p *policy.Policy, key string, hash Hash, patience time.Duration) (Answer, *Pending) {

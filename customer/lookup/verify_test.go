@@ -26,7 +26,7 @@ func (r *rig) wantsListed(want policy.Status, maxWait time.Duration) {
 		lookup.Wait(r.t.Context(), time.Minute, pending)
 		a = pending.Verified(r.policy)
 	}
-	if got := account.OfKey(&of).RestrictedBy(a.Plan()); got.Status != want || got.Tier != of.Tier || time.Since(began) > maxWait {
+	if got := account.OfKey(&of).Over(a.Plan()); got.Status != want || got.Tier != of.Tier || time.Since(began) > maxWait {
 		r.t.Fatalf("got %v in %v after %v, want %v within %v", got.Status, got.Tier.Name(), time.Since(began), want, maxWait)
 	}
 }

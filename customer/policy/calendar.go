@@ -75,25 +75,20 @@ func (b *builder) renewalDay(f field) uint8 {
 	return uint8(b.integer(f, 1, limiter.MaxRenewalDay))
 }
 
-// noteRenewalDay remembers the field renews_on of a key or an organization if it has no effect on tier.
-func (b *builder) noteRenewalDay(f field, tier *limiter.Tier) {
-	if f.Given() && tier != nil && !tier.HasMonthlyWindows() {
-		b.policy.unusedRenewalDays = append(b.policy.unusedRenewalDays, f.Path)
+// hasMonthlyItems reports whether a tier with any_key has a calendar_month window. A gateway counts such
+// a tier by the billing day of the customer.
+func (p *Policy) hasMonthlyItems() bool {
+	for name := range p.anyKey {
+		if p.byName[name].HasMonthlyWindows() {
+			return true
+		}
 	}
+	return false
 }
 
-// UnusedRenewalDays returns the paths of the renews_on fields whose key or organization has no
-// calendar_month window. The caller must not change the slice.
+// UnusedRenewalDays returns the paths of the renews_on fields that apply to no calendar_month window.
+// The caller must not change the slice.
 func (p *Policy) UnusedRenewalDays() []string { return p.unusedRenewalDays }
-
-// NameWithRenewalDay returns the name of t, followed by @ and its renewal day unless that is 1.
-// [Policy.OfCall] finds t by it, if t is one of the policy's named tiers. Only nodes and gateways need it.
-func NameWithRenewalDay(t *limiter.Tier) string {
-	if t.RenewsOn() == 1 {
-		return t.Name()
-	}
-	return t.Ref()
-}
 
 // HasCalendarWindow reports whether any tier has the calendar window per for name, which is
 // limiter.QuotaRequests or the name of a meter.
@@ -107,8 +102,6 @@ func (p *Policy) HasCalendarWindow(name string, per time.Duration) bool {
 // requests and for each meter, with limiter.MaxLimit as the limit.
 //
 // Its time zone is the one in which the days begin last: see [Policy.HasSeveralTimeZones].
-//
-// If only meters have such windows, the tier's own window is a sliding one that means nothing.
 func (p *Policy) CalendarTier() *limiter.Tier {
 	p.calendar.once.Do(func() { p.calendar.tier = p.newCalendarTier() })
 	return p.calendar.tier
@@ -130,7 +123,7 @@ func (p *Policy) newCalendarTier() *limiter.Tier {
 	if len(kinds) == 0 {
 		return nil
 	}
-	spec := limiter.TierSpec{Name: "(calendar)", Windows: []limiter.Window{{Limit: limiter.MaxLimit, Per: limiter.MinPer}}}
+	spec := limiter.TierSpec{Name: "(calendar)"}
 	spec.Zone, p.calendar.severalZones = p.latestZone()
 	for meter, windows := range kinds {
 		if meter == "" {

@@ -72,7 +72,7 @@ func (p *Policy) limitsOfCall(text string) (*limiter.Tier, error) {
 	if most == nil {
 		return nil, badLimits("calls may not bring limits: the policy has no call_limits")
 	}
-	t, err := p.parsed.get(text)
+	t, err := p.parsed.get(text, ParseCallLimits)
 	switch {
 	case err != nil:
 		return nil, err
@@ -122,22 +122,22 @@ type parsedText struct {
 // parsedSeed chooses the set of a text. Nobody can tell from outside which texts share one.
 var parsedSeed = maphash.MakeSeed()
 
-// get returns the tier for text, limits such as "=60/1m", from the cache, or else parses and caches it. The error is that of
-// ParseCallLimits. It does not check what the policy allows, and keeps no reference to text.
-func (c *parsedLimits) get(text string) (*limiter.Tier, error) {
+// get returns the tier for text, limits such as "=60/1m", from the cache, or else makes it with parse and caches it. The error
+// is that of parse. It does not check what the policy allows, and keeps no reference to text.
+func (c *parsedLimits) get(text string, parse func(string) (*limiter.Tier, error)) (*limiter.Tier, error) {
 	set := &c.sets[maphash.String(parsedSeed, text)%parsedSets]
 	for i := range set {
 		if known := set[i].Load(); known != nil && known.text == text {
 			return known.tier, nil
 		}
 	}
-	return c.add(set, text)
+	return c.add(set, text, parse)
 }
 
 // add parses text, stores its tier in set, and returns the tier. set must be the one that text hashes to; another text may lose
-// its place there. After an error of ParseCallLimits it stores nothing. It keeps no reference to text.
-func (c *parsedLimits) add(set *[parsedInSet]atomic.Pointer[parsedText], text string) (*limiter.Tier, error) {
-	t, err := ParseCallLimits(text)
+// its place there. After an error of parse it stores nothing. It keeps no reference to text.
+func (c *parsedLimits) add(set *[parsedInSet]atomic.Pointer[parsedText], text string, parse func(string) (*limiter.Tier, error)) (*limiter.Tier, error) {
+	t, err := parse(text)
 	if err != nil {
 		return nil, err
 	}

@@ -48,7 +48,7 @@ func (b *builder) envoy(f field) Envoy {
 		Together:      b.Bool(m.Get("together")),
 		MergeDomains:  b.Bool(m.Get("merge_domains")),
 		Headers:       b.envoyHeaders(m.Get("headers")),
-		APIKeyBudgets: b.Bool(m.Get("api_key_budgets")),
+		APIKeyBudgets: b.alwaysOn(m.Get("api_key_budgets"), "the costs that Envoy reports always count"),
 	}
 }
 

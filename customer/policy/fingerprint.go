@@ -10,6 +10,7 @@ import (
 	"hash"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/overten/sluice/limiter"
 )
@@ -17,18 +18,105 @@ import (
 // fingerprintVersion is part of each fingerprint. It goes up when the same policy must get another one.
 const fingerprintVersion = 2
 
-// computeFingerprint returns the fingerprint of a policy that is complete: a hash of its tiers, sorted by name, its directory,
-// sorted by hash, what calls may bring, its organizations, what it says about Envoy, and the names of keys and organizations. The
-// result has 16 hex digits; the caller stores it in p.fingerprint.
-func (p *Policy) computeFingerprint() string {
+// Fingerprint returns 16 hex digits, which nodes and gateways compare. Two policies have the same digits if
+// their files say the same, however they are written: the order of tiers and of keys does not matter, but the
+// order of a tier's windows does.
+//
+// A file that 0.6.0 accepts has the fingerprint that it has there, or a rolling upgrade would stall. So in such a
+// file, it doesn't show whether a key leaves out its tier or names the default tier, for example. [Policy.Same] does.
+func (p *Policy) Fingerprint() string { return p.fingerprint }
+
+// Same reports whether both files say the same.
+func (p *Policy) Same(other *Policy) bool { return p.digest == other.digest }
+
+// computeFingerprint sets the fingerprint and the digest of a policy that is complete.
+func (p *Policy) computeFingerprint() {
 	w := fingerprintHash{sha256.New()}
+	keys := slices.SortedFunc(maps.Keys(p.keys), func(a, b keyHash) int { return bytes.Compare(a[:], b[:]) })
+	w.policy(p, keys)
+	sum := w.hash.Sum(nil)
+	w.omissions(p, keys)
+	if w.hash.Sum(p.digest[:0]); p.hasNewLimits {
+		sum = p.digest[:]
+	}
+	p.fingerprint = hex.EncodeToString(sum[:8])
+}
+
+// written returns the tier with only the limits that the file gives it.
+func (t *declaredTier) written() limiter.TierSpec {
+	spec := t.spec
+	t.limits.applyTo(&spec, replaceAll)
+	return spec
+}
+
+// key adds a key's entry as 0.6.0 reads it. There, a key without a tier has the default tier, and a key's
+// windows replace all of the tier's.
+func (w fingerprintHash) key(p *Policy, e entry) {
+	layer := &p.layers[e.layer]
+	tier, renewsOn := cmp.Or(layer.Tier, p.defaultTier), layer.RenewsOn
+	if o := p.organizationOf(e); layer.shares || tier == nil {
+		tier, renewsOn = o.Tier, o.RenewsOn
+	}
+	spec := p.written[tier.Name()]
+	if layer.override != nil {
+		spec.Meters, spec.MeterKinds = slices.Clone(spec.Meters), maps.Clone(spec.MeterKinds)
+		layer.override.applyTo(&spec, replaceAll)
+	}
+	w.text(spec.Name)
+	if renewsOn > 1 && hasMonth(&spec) {
+		w.renewalDay(int(renewsOn))
+	}
+	w.number(int64(e.status))
+	if w.boolean(layer.override != nil); layer.override != nil {
+		w.tier(spec)
+	}
+}
+
+func hasMonth(spec *limiter.TierSpec) bool {
+	isMonth := func(w limiter.Window) bool { return w.Per == limiter.CalendarMonth }
+	return slices.ContainsFunc(spec.Windows, isMonth) ||
+		slices.ContainsFunc(spec.Meters, func(m limiter.MeterSpec) bool { return slices.ContainsFunc(m.Windows, isMonth) })
+}
+
+// omissions adds what fingerprintHash.policy leaves out: which fields the file has, and the limits that are no numbers.
+func (w fingerprintHash) omissions(p *Policy, keys []keyHash) {
+	w.text(strings.Join(p.Meters(), ","))
+	for _, name := range slices.Sorted(maps.Keys(p.byName)) {
+		w.boolean(p.byName[name].UnlimitedRuns())
+		w.text(strings.Join(p.byName[name].Excluded(), ","))
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.organizationsByName)) {
+		w.number(int64(p.organizationsByName[name].RenewsOn))
+	}
+	for _, h := range keys {
+		layer := &p.layers[p.keys[h].layer]
+		w.boolean(layer.Tier != nil)
+		if w.number(int64(layer.RenewsOn)); layer.override != nil {
+			w.limits(&layer.override.limits)
+		}
+	}
+}
+
+// limits adds which limits l names. Their numbers are in the hash already.
+func (w fingerprintHash) limits(l *limits) {
+	w.boolean(l.windows != nil)
+	w.boolean(l.runs != nil)
+	w.boolean(l.runs != nil && l.runs.unlimited)
+	w.boolean(l.hasZone)
+	w.number(int64(len(l.meters)))
+	for _, name := range slices.Sorted(maps.Keys(l.meters)) {
+		w.text(name)
+		w.boolean(l.meters[name].none)
+	}
+}
+
+// policy adds the tiers of p, sorted by name, its keys, what calls may bring, its organizations, what it says about
+// Envoy, and the names of keys and organizations. It must write the same bytes as 0.6.0 does.
+func (w fingerprintHash) policy(p *Policy, keys []keyHash) {
 	w.number(fingerprintVersion)
-	tiers := slices.SortedFunc(slices.Values(p.tiers), func(a, b *limiter.Tier) int {
-		return cmp.Compare(a.Name(), b.Name())
-	})
-	w.number(int64(len(tiers)))
-	for _, t := range tiers {
-		w.tier(t)
+	w.number(int64(len(p.written)))
+	for _, name := range slices.Sorted(maps.Keys(p.written)) {
+		w.tier(p.written[name])
 	}
 	if p.defaultTier != nil {
 		w.text(p.defaultTier.Name())
@@ -36,19 +124,10 @@ func (p *Policy) computeFingerprint() string {
 		w.text("")
 	}
 	w.boolean(p.requireKnown)
-	w.number(int64(len(p.keys)))
-	for _, h := range slices.SortedFunc(maps.Keys(p.keys), func(a, b keyHash) int {
-		return bytes.Compare(a[:], b[:])
-	}) {
-		e := p.keys[h]
+	w.number(int64(len(keys)))
+	for _, h := range keys {
 		w.hash.Write(h[:])
-		w.text(p.tierAt(e.tier).Name())
-		w.renewalDay(p.tierOf(e))
-		w.number(int64(e.status))
-		own := e.tier >= uint32(len(p.tiers))
-		if w.boolean(own); own {
-			w.tier(p.tierAt(e.tier))
-		}
+		w.key(p, p.keys[h])
 	}
 	if c := p.callLimits; c != nil { // without them a policy has the fingerprint that older nodes compute
 		w.number(int64(c.Limit))
@@ -64,7 +143,7 @@ func (p *Policy) computeFingerprint() string {
 		}
 	}
 	if len(p.organizations) > 0 { // the same holds for these
-		w.organizations(p)
+		w.organizations(p, keys)
 	}
 	if !p.envoy.isZero() {
 		w.envoy(&p.envoy)
@@ -79,7 +158,6 @@ func (p *Policy) computeFingerprint() string {
 		w.text("any key in " + name)
 	}
 	w.names(p)
-	return hex.EncodeToString(w.hash.Sum(nil)[:8])
 }
 
 // names adds to the hash the names for people that p gives keys and organizations, sorted, and nothing if there are none.
@@ -103,24 +181,24 @@ func (w fingerprintHash) names(p *Policy) {
 
 // organizations adds to the hash the name and tier of each organization of p, sorted by name, and which key belongs to which. It
 // writes a label even if p has none: the caller skips it then, so that older nodes compute the same fingerprint.
-func (w fingerprintHash) organizations(p *Policy) {
+func (w fingerprintHash) organizations(p *Policy, keys []keyHash) {
 	w.text("organizations")
 	for _, o := range slices.SortedFunc(slices.Values(p.organizations), func(a, b *Organization) int {
 		return cmp.Compare(a.Name, b.Name)
 	}) {
 		w.text(o.Name)
 		w.text(o.Tier.Name())
-		w.renewalDay(o.Tier)
+		w.renewalDay(o.Tier.RenewsOn())
 		if o.Status != Active {
 			w.text("status " + o.Status.String())
 		}
 	}
-	for _, h := range slices.SortedFunc(maps.Keys(p.keys), func(a, b keyHash) int { return bytes.Compare(a[:], b[:]) }) {
+	for _, h := range keys {
 		if o := p.organizationOf(p.keys[h]); o != nil {
 			w.hash.Write(h[:])
 			w.text(o.Name)
 		}
-		if p.keys[h].organizationOnly {
+		if p.layers[p.keys[h].layer].shares {
 			w.text(OrganizationTier)
 		}
 	}
@@ -152,35 +230,35 @@ func (w fingerprintHash) text(s string) {
 	w.hash.Write([]byte(s))
 }
 
-// renewalDay writes the day on which the months of t begin, and nothing if that is the 1st.
-func (w fingerprintHash) renewalDay(t *limiter.Tier) {
-	if t.RenewsOn() != 1 {
+// renewalDay writes the day on which months begin, and nothing if that is the 1st.
+func (w fingerprintHash) renewalDay(day int) {
+	if day != 1 {
 		w.text("renews on")
-		w.number(int64(t.RenewsOn()))
+		w.number(int64(day))
 	}
 }
 
-// tier adds to the hash all that a tier means: name, windows in their order, their kind and time zone, concurrent runs, upload
+// tier adds a tier's name, its windows in their order, their kind and time zone, and its concurrent runs, upload
 // size, retry hint, shadow and meters.
-func (w fingerprintHash) tier(t *limiter.Tier) {
-	w.text(t.Name())
-	w.number(int64(len(t.Windows())))
-	for _, win := range t.Windows() {
+func (w fingerprintHash) tier(spec limiter.TierSpec) {
+	w.text(spec.Name)
+	w.number(int64(len(spec.Windows)))
+	for _, win := range spec.Windows {
 		w.number(int64(win.Limit))
 		w.number(int64(win.Per))
 	}
-	if kind := t.Kind(); !kind.IsSliding() { // older nodes compute the same fingerprint for what they can read
+	if kind := spec.Kind; !kind.IsSliding() { // older nodes compute the same fingerprint for what they can read
 		w.text(fmt.Sprint("kind ", kind.Refill.Units, kind.Refill.Per.Milliseconds(), kind.Fixed))
 	}
-	if t.Zone() != nil {
-		w.text("time zone " + t.Zone().String())
+	if spec.Zone != nil {
+		w.text("time zone " + spec.Zone.String())
 	}
-	w.number(int64(t.Concurrent()))
-	w.number(t.MaxBody())
-	w.number(int64(t.RetryHint()))
-	w.boolean(t.Shadow())
-	for _, m := range t.Meters() { // without them a tier has the fingerprint that older nodes compute
-		w.text("meter " + m.MeterName())
-		w.tier(m)
+	w.number(int64(spec.Concurrent))
+	w.number(spec.MaxBody)
+	w.number(int64(limiter.DefaultRunRetryHint))
+	w.boolean(spec.Shadow)
+	for _, m := range slices.SortedFunc(slices.Values(spec.Meters), func(a, b limiter.MeterSpec) int { return cmp.Compare(a.Name, b.Name) }) {
+		w.text("meter " + m.Name)
+		w.tier(limiter.TierSpec{Name: spec.Name, Windows: m.Windows, Kind: spec.MeterKinds[m.Name], Zone: spec.Zone, Shadow: spec.Shadow})
 	}
 }

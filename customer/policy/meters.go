@@ -81,36 +81,6 @@ func (b *builder) eachMeter(f field, read func(name string, value field)) {
 	}
 }
 
-// addMeters adds the meters in f, the field of a tier or a key, to spec, and their names to the policy's
-// meters. If it reports a problem, spec must not be used.
-func (b *builder) addMeters(spec *limiter.TierSpec, f field) {
-	b.eachMeter(f, func(name string, windows field) {
-		if b.Require(windows) {
-			addMeter(spec, name, b.windows(windows))
-		}
-	})
-}
-
-// inheritMeters adds those meters of base to spec that it doesn't have.
-func inheritMeters(spec *limiter.TierSpec, base *limiter.Tier) {
-	for _, m := range base.Meters() {
-		if !slices.ContainsFunc(spec.Meters, func(own limiter.MeterSpec) bool { return own.Name == m.MeterName() }) {
-			addMeter(spec, m.MeterName(), windowList{m.Windows(), m.Kind()})
-		}
-	}
-}
-
-func addMeter(spec *limiter.TierSpec, name string, list windowList) {
-	spec.Meters = append(spec.Meters, limiter.MeterSpec{Name: name, Windows: list.windows})
-	if list.kind.IsSliding() {
-		return
-	}
-	if spec.MeterKinds == nil {
-		spec.MeterKinds = make(map[string]limiter.Kind)
-	}
-	spec.MeterKinds[name] = list.kind
-}
-
 // meterBounds reads call_limits.meters: the largest window of each meter that calls may bring. It returns nil if f is absent. It
 // adds their names to the policy's meters; the caller stores the result. If it reports a problem, the result must not be used.
 func (b *builder) meterBounds(f field) map[string]limiter.Window {

@@ -21,6 +21,7 @@ type Organization struct {
 
 	DisplayName string // for people: the field name of the file; "": it has none
 	Status      Status // unless it is Active, none of its keys may be used
+	RenewsOn    uint8  // the billing day, which its keys have too unless they have their own; 0: none is set
 }
 
 // CountsOrganizations reports whether /v1/auth and Envoy's external authorization count a listed
@@ -52,7 +53,7 @@ func (p *Policy) resolveOrganization(name string) (Resolution, error) {
 	if !ok {
 		return Resolution{}, ErrUnknownOrganization
 	}
-	return Resolution{Tier: o.Tier, Status: o.Status}, nil
+	return Resolution{Tier: o.Tier, Status: o.Status, RenewsOn: o.RenewsOn}, nil
 }
 
 // KeyOf returns the Key under which h counts the calls that have this key and name this tier.
@@ -101,33 +102,18 @@ func (b *builder) organizations(f field) map[string]uint16 {
 			b.Require(m.Get("tier"))
 			o.Tier, o.DisplayName = b.policy.byName[b.tierName(m.Get("tier"))], b.name(m.Get("name"))
 			o.Status = b.keyStatus(m.Get("status"))
-			if day := b.renewalDay(m.Get("renews_on")); o.Tier != nil {
-				o.Tier = o.Tier.RenewingOn(int(day))
+			if o.RenewsOn = b.renewalDay(m.Get("renews_on")); o.Tier != nil {
+				o.Tier = o.Tier.RenewingOn(int(o.RenewsOn))
 			}
-			b.noteRenewalDay(m.Get("renews_on"), o.Tier)
+			if f := m.Get("renews_on"); f.Given() && !slices.ContainsFunc(b.policy.tiers, (*limiter.Tier).HasMonthlyWindows) {
+				b.policy.unusedRenewalDays = append(b.policy.unusedRenewalDays, f.Path)
+			}
 		}
 		b.policy.organizations = append(b.policy.organizations, o)
 		b.policy.organizationsByName[o.Name] = o
 		lines[o.Name], numbers[o.Name] = name.Line, uint16(len(b.policy.organizations))
 	}
 	return numbers
-}
-
-// useOrganizationTier gives e the tier and the billing day of its organization, and reports the fields
-// of m, the key's entry in the file, that would give the key limits of its own.
-func (b *builder) useOrganizationTier(e *entry, m mapping) {
-	e.organizationOnly = true
-	if f := m.Get("organization"); !f.Given() {
-		b.Report(f, "is required, because the key's tier is %s", OrganizationTier)
-	}
-	for _, name := range []string{"windows", "concurrent", "meters", "renews_on", "time_zone"} {
-		if f := m.Get(name); f.Given() {
-			b.Report(f, "cannot be set, because a key with the tier %s has only its organization's limits: remove it, or give the key a tier", OrganizationTier)
-		}
-	}
-	if o := b.policy.organizationOf(*e); o != nil && o.Tier != nil { // else a problem was reported
-		e.tier, e.renewsOn = uint32(b.declared[o.Tier.Name()]), uint8(o.Tier.RenewsOn())
-	}
 }
 
 // isMistypedOrganizationTier reports whether name is no tier of the file, and resembles OrganizationTier.

@@ -3,67 +3,53 @@ package policy
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"maps"
 	"slices"
-	"time"
+	"sync/atomic"
 
 	"github.com/overten/sluice/limiter"
 )
 
-// addOverride adds a tier for a single key to the policy if m, the key's entry in the file, has windows, concurrent, meters or time_zone,
-// and sets e.tier to it. h is the key's hash. e.tier must be the index of the key's named tier, from which the new one takes its
-// name and all that m does not give. e stays as it is without such limits, and after any problem in the file so far.
-func (b *builder) addOverride(e *entry, h keyHash, m mapping) {
-	windows, concurrent, zone := m.Get("windows"), m.Get("concurrent"), b.newerField(m, "time_zone")
-	var spec limiter.TierSpec
-	b.addMeters(&spec, m.Get("meters"))
-	if !windows.Given() && !concurrent.Given() && !zone.Given() && len(spec.Meters) == 0 {
-		return
-	}
-	own := b.windows(windows)
-	spec.Windows, spec.Kind, spec.Concurrent, spec.Zone = own.windows, own.kind, b.concurrent(concurrent), b.timeZone(zone)
-	if b.Count() > 0 {
-		return // its tier may not be there; and nothing becomes of the policy
-	}
-	base := b.policy.tiers[e.tier]
-	if !windows.Given() {
-		spec.Windows, spec.Kind = base.Windows(), base.Kind()
-	}
-	if !zone.Given() {
-		spec.Zone = base.Zone()
-	}
-	if !concurrent.Given() {
-		spec.Concurrent = base.Concurrent()
-	}
-	inheritMeters(&spec, base)
-	spec.Name, spec.MaxBody, spec.RetryHint, spec.Shadow, spec.Variant = base.Name(), base.MaxBody(), base.RetryHint(), base.Shadow(), variant(h)
-	t, err := limiter.NewTier(spec)
-	if err != nil { // a bound of the engine that is not checked above
-		b.Report(m.Field, "%v", err)
-		return
-	}
-	b.noteDroppedQuotas(m, base, t)
-	b.noteTimeZone(zone, t)
-	e.tier = uint32(len(b.policy.tiers) + len(b.policy.overrides))
-	b.policy.overrides = append(b.policy.overrides, t)
-	b.policy.byRef[t.Ref()] = t
+// An Override has the limits that a key's entry gives that key alone. Which tier they change may depend on
+// the call or on a lookup. The methods of a nil *Override behave like those of one that names nothing.
+type Override struct {
+	limits
+	variant string
+	monthly []string // the names, as in a limiter.Quota, whose monthly limit it replaces
+
+	// The result for the tier that the policy alone gives the key, and for the latest other one.
+	usual, latest atomic.Pointer[overridden]
 }
 
-// noteDroppedQuotas remembers the fields of a key's entry m that take a calendar window of base away from own.
-func (b *builder) noteDroppedQuotas(m mapping, base, own *limiter.Tier) {
-	drops := func(name string) bool {
-		return slices.ContainsFunc(calendarPeriods[:], func(per time.Duration) bool { return base.HasWindow(name, per) && !own.HasWindow(name, per) })
-	}
-	if drops(limiter.QuotaRequests) {
-		b.policy.droppedQuotas = append(b.policy.droppedQuotas, m.Get("windows").Path)
-	}
-	if slices.ContainsFunc(base.Meters(), func(meter *limiter.Tier) bool { return drops(meter.MeterName()) }) {
-		b.policy.droppedQuotas = append(b.policy.droppedQuotas, m.Get("meters").Path)
-	}
+// overridden is an Override applied to a tier.
+type overridden struct {
+	base *limiter.Tier
+	only bool
+	tier *limiter.Tier // nil if the windows can't be combined
 }
 
-// DroppedQuotas returns the paths of the fields windows and meters by which a key loses a calendar window
-// of its tier. The caller must not change the slice.
-func (p *Policy) DroppedQuotas() []string { return p.droppedQuotas }
+// onlySuffix follows the variant in the Ref of a result of Override.within.
+const onlySuffix = "-only"
+
+// combinationRule says why windows from two layers may not make a valid tier.
+const combinationRule = "there can be four windows at most, and one with burst or fixed can only be combined with calendar_day and calendar_month"
+
+// newOverride returns the override of the key with hash h, or nil if l names nothing.
+func newOverride(h keyHash, l limits) *Override {
+	if !l.limitsUsage() && !l.hasZone {
+		return nil
+	}
+	o := &Override{limits: l, variant: variant(h)}
+	if l.windows.replacesMonth() {
+		o.monthly = append(o.monthly, limiter.QuotaRequests)
+	}
+	for name, a := range l.meters {
+		if a.replacesMonth() {
+			o.monthly = append(o.monthly, name)
+		}
+	}
+	return o
+}
 
 // variant returns what tells the tier of one key from others of its name, see limiter.TierSpec. It stays the
 // same when the limits change: a node that has not read the change yet finds its own tier by it. It reveals
@@ -72,3 +58,90 @@ func variant(h keyHash) string {
 	of := sha256.Sum256(append([]byte("sluice override v1 "), h[:]...))
 	return hex.EncodeToString(of[:16])
 }
+
+func (o *Override) limitsUsage() bool { return o != nil && o.limits.limitsUsage() }
+
+// over returns base with the changes of o. It returns nil if base is nil, or if their windows can't be combined.
+func (o *Override) over(base *limiter.Tier) *limiter.Tier {
+	if o == nil {
+		return base
+	}
+	return o.applied(base, false)
+}
+
+// within returns the tier for a key that shares the plan base, and also has the limits of o. It has
+// the name and the settings of base, but no other limits.
+func (o *Override) within(base *limiter.Tier) *limiter.Tier { return o.applied(base, true) }
+
+func (o *Override) applied(base *limiter.Tier, only bool) *limiter.Tier {
+	if base == nil {
+		return nil
+	}
+	base = plain(base)
+	for _, known := range [...]*overridden{o.usual.Load(), o.latest.Load()} {
+		if known != nil && known.base == base && known.only == only {
+			return known.tier
+		}
+	}
+	result, layer := &overridden{base: base, only: only}, o.variant
+	if only {
+		layer += onlySuffix
+	}
+	result.tier, _ = withLayer(base, layer, func(spec *limiter.TierSpec) {
+		if only {
+			spec.Windows, spec.Kind, spec.Meters, spec.MeterKinds = nil, limiter.Kind{}, nil, nil
+			spec.Excluded, spec.UnlimitedRuns = nil, true
+		}
+		o.applyTo(spec, replaceBySpan)
+	})
+	if !o.usual.CompareAndSwap(nil, result) { // the first call is the parser's
+		o.latest.Store(result)
+	}
+	return result.tier
+}
+
+// restOf returns the limits of a lookup's quota that o doesn't replace.
+func (o *Override) restOf(q limiter.Quota) limiter.Quota {
+	if o == nil {
+		return q
+	}
+	return q.Without(o.monthly)
+}
+
+// NamesWindow reports whether w, a window that the key has for its requests (meter is "") or for a meter,
+// comes from o and not from the key's tier.
+func (o *Override) NamesWindow(meter string, w limiter.Window) bool {
+	a := o.allowanceFor(meter)
+	return a != nil && slices.Contains(a.windows, w)
+}
+
+// Names reports whether o says anything about the key's requests (meter is "") or about a meter.
+func (o *Override) Names(meter string) bool { return o.allowanceFor(meter) != nil }
+
+// NamesRuns reports whether o has a concurrency limit.
+func (o *Override) NamesRuns() bool { return o != nil && o.runs != nil }
+
+// NamesZone reports whether o has a time zone.
+func (o *Override) NamesZone() bool { return o != nil && o.hasZone }
+
+func (o *Override) allowanceFor(meter string) *allowance {
+	switch {
+	case o == nil:
+		return nil
+	case meter == "":
+		return o.windows
+	}
+	return o.meters[meter]
+}
+
+// overriddenTiers yields the tiers that the policy alone gives the keys with an override.
+func (p *Policy) overriddenTiers(yield func(*limiter.Tier) bool) {
+	for o := range maps.Values(p.overrides) {
+		if usual := o.usual.Load(); usual != nil && !yield(usual.tier) {
+			return
+		}
+	}
+}
+
+// Overrides returns how many keys in the directory have limits of their own.
+func (p *Policy) Overrides() int { return len(p.overrides) }

@@ -54,7 +54,7 @@ func Parse(data []byte) (*Policy, error) {
 			if doc.Expanded {
 				p.useNewer("YAML aliases")
 			}
-			p.fingerprint = p.computeFingerprint()
+			p.computeFingerprint()
 			return p, nil
 		}
 	}

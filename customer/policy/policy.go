@@ -1,9 +1,9 @@
 package policy
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"errors"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -81,21 +81,23 @@ type Resolution struct {
 	// OrganizationOnly says that the key has no limits of its own. Its requests count only for the
 	// Organization, and Tier is the organization's.
 	OrganizationOnly bool
+	RenewsOn         uint8 // the billing day; 0: none is set
+
+	Entry *Layer // what the directory says about the key's plan; nil unless it is Known
 }
 
-// OwnLimits reports whether the directory has limits for this key alone, in place of those of its tier.
-func (r Resolution) OwnLimits() bool { return r.Known && r.Tier.RenewingOn(1).Ref() != r.Tier.Name() }
+// OwnLimits reports whether the directory has limits for this key alone.
+func (r Resolution) OwnLimits() bool {
+	return r.Entry != nil && r.Entry.override != nil && !r.OrganizationOnly
+}
 
 // An entry is what the directory says about a key. It has no pointer, so that the garbage collector skips a
 // large directory.
 type entry struct {
-	tier         uint32 // index into Policy.tiers, and from there on into Policy.overrides
+	layer        uint32 // index into Policy.layers
 	index        uint32 // position in the directory, and in Policy.names
 	organization uint16 // index into Policy.organizations, plus one; 0: none
 	status       Status
-	renewsOn     uint8 // 0: the entry has no renews_on
-
-	organizationOnly bool // tier and renewsOn are then the organization's
 }
 
 // A Policy is a set of tiers and a directory of keys. What it says never changes, and it is safe for concurrent use.
@@ -116,9 +118,10 @@ type Policy struct {
 type contents struct {
 	tiers               []*limiter.Tier // in file order, at most MaxTiers
 	byName              map[string]*limiter.Tier
-	overrides           []*limiter.Tier          // tiers of single keys
-	byRef               map[string]*limiter.Tier // these
-	defaultTier         *limiter.Tier            // nil: a call must name its tier, unless the directory knows its key
+	written             map[string]limiter.TierSpec // the tiers by name, for the fingerprint
+	layers              []Layer                     // of the keys
+	overrides           map[string]*Override        // by variant
+	defaultTier         *limiter.Tier               // nil: a call must name its tier, unless the directory knows its key
 	keys                map[keyHash]entry
 	names               []string // of the keys, by entry.index; nil: no key has one
 	organizations       []*Organization
@@ -130,17 +133,18 @@ type contents struct {
 	meterBounds         map[string]limiter.Window // call_limits.meters; nil: it is absent
 	envoy               Envoy
 	keyLookup           *KeyLookup // nil: no key is looked up
-	countOrganizations  bool
+	countOrganizations  bool       // it only changes the fingerprint
 	builtIn             bool
 	fingerprint         string
+	digest              [sha256.Size]byte
+	hasNewLimits        bool // see builder.useNewLimit
 	unusedRenewalDays   []string
-	droppedQuotas       []string
 	unusedTimeZones     []string
 	newerFields         []string
 }
 
 func newPolicy() *Policy {
-	return &Policy{byName: make(map[string]*limiter.Tier), anyKey: make(map[string]bool)}
+	return &Policy{byName: make(map[string]*limiter.Tier), anyKey: make(map[string]bool), written: make(map[string]limiter.TierSpec)}
 }
 
 // Default returns a new copy of the policy of a node without a policy file: the tiers free (the default), pro
@@ -165,9 +169,10 @@ func Default() *Policy {
 			MaxBody:    b.maxBody,
 		})
 		p.add(t)
+		p.written[b.name] = t.Spec()
 	}
 	p.defaultTier, p.builtIn = p.tiers[0], true
-	p.fingerprint = p.computeFingerprint()
+	p.computeFingerprint()
 	return p
 }
 
@@ -183,8 +188,10 @@ func (p *Policy) add(t *limiter.Tier) {
 // Resolve returns the tier that counts for key, and whether the key may be used. tier is the tier that the
 // call names, or limits for [ParseCallLimits], or "".
 //
-// The tier is the one that the directory has for the key; if it has none, the one that the call names; else
-// the default tier. The error is [ErrUnknownTier] if the call names a tier that does not exist, and a
+// The tier is the one that the directory has for the key or its organization; if it has none, the one that the call
+// names; else the default tier. See [Layers].
+//
+// The error is [ErrUnknownTier] if the call names a tier that does not exist, and a
 // [*CallLimitsError] if it brings limits that are wrong or not allowed, even if the directory has a tier for the
 // key. It is [ErrNoTier] if there is no tier at all. With [OrganizationTier] as the tier, key is the name of an
 // organization, whose tier counts; if there is none the error is [ErrUnknownOrganization]. A key that must not be used is no error: look at the Status.
@@ -207,7 +214,7 @@ func (p *Policy) Resolve(key, tier string) (Resolution, error) {
 	}
 	if covered := p.keyLookup.Covers(key); covered || len(p.keys) > 0 { // otherwise the hash is not needed
 		hash := hashOf(key)
-		if r := p.Listed(hash); r.Known {
+		if r := p.ListedIn(hash, t); r.Known {
 			return r, nil
 		}
 		if covered && !anyKey {
@@ -226,14 +233,19 @@ func (p *Policy) Resolve(key, tier string) (Resolution, error) {
 }
 
 // Listed returns what the directory says of the key with this SHA-256, and the zero Resolution if it does not list it.
-func (p *Policy) Listed(hash [sha256.Size]byte) Resolution {
+func (p *Policy) Listed(hash [sha256.Size]byte) Resolution { return p.ListedIn(hash, p.defaultTier) }
+
+// ListedIn is Listed for a call that names a tier. The key has that tier unless its entry names a tier or
+// an organization.
+func (p *Policy) ListedIn(hash [sha256.Size]byte, tier *limiter.Tier) Resolution {
 	e, ok := p.keys[hash]
 	if !ok {
 		return Resolution{}
 	}
-	r := Resolution{
-		Tier: p.tierOf(e), Status: e.status, Known: true, Index: e.index, SHA256: hash,
-		Organization: p.organizationOf(e), OrganizationOnly: e.organizationOnly,
+	r := Resolution{Status: e.status, Known: true, Index: e.index, SHA256: hash, Entry: &p.layers[e.layer], Organization: p.organizationOf(e)}
+	r.Tier, r.RenewsOn, r.OrganizationOnly = Layers{Tier: tier, Organization: r.Organization, Listed: r.Entry}.Resolve()
+	if r.Tier == nil && tier != p.defaultTier { // the entry's windows don't fit that tier
+		return p.Listed(hash)
 	}
 	if r.Organization != nil {
 		r.Status = r.Status.Within(r.Organization.Status)
@@ -254,7 +266,7 @@ func (p *Policy) OfCall(named string) (*limiter.Tier, error) {
 	if name, day := limiter.CutRenewalDay(named); p.byName[name] != nil {
 		return p.byName[name].RenewingOn(day), nil
 	}
-	if strings.ContainsAny(named, "/;") { // no tier's name can have one
+	if _, custom := CutLimits(named); custom == "" && strings.ContainsAny(named, "/;") { // no tier's name can have one
 		return nil, badLimits("no such tier: limits begin with an equals sign, as =60/1m")
 	}
 	return nil, ErrUnknownTier
@@ -266,55 +278,6 @@ func (p *Policy) Tier(name string) (*limiter.Tier, bool) {
 	return t, ok
 }
 
-// ByRef returns the tier or the meter whose [limiter.Tier.Ref] is ref. If ref names a single key's tier that this policy
-// does not have, it returns the tier with the same name. It returns false if there is none either. Limits that a call
-// brought to another node are read here whether this policy allows them or not: that node has judged them by its own,
-// and policies change one node after the other.
-func (p *Policy) ByRef(ref string) (*limiter.Tier, bool) {
-	if of, meter, ok := strings.Cut(ref, "#"); ok {
-		t, ok := p.ByRef(of)
-		if !ok {
-			return nil, false
-		}
-		t = t.Meter(meter)
-		return t, t != nil
-	}
-	if IsCallLimits(ref) {
-		t, err := p.parsed.get(ref)
-		return t, err == nil
-	}
-	if t, ok := p.byName[ref]; ok {
-		return t, true
-	}
-	if t := cmp.Or(p.byRef[ref], p.removed[ref]); t != nil {
-		return t, true
-	}
-	if original, day := limiter.CutRenewalDay(ref); day > 0 {
-		t, ok := p.ByRef(original)
-		if !ok {
-			return nil, false
-		}
-		return t.RenewingOn(day), true
-	}
-	name, _, _ := strings.Cut(ref, "~")
-	t := cmp.Or(p.byName[name], p.removed[name])
-	return t, t != nil
-}
-
-// tierOf returns the tier of a listed key, with its renewal day.
-func (p *Policy) tierOf(e entry) *limiter.Tier { return p.tierAt(e.tier).RenewingOn(int(e.renewsOn)) }
-
-// tierAt returns the tier that an entry's index stands for.
-func (p *Policy) tierAt(i uint32) *limiter.Tier {
-	if named := uint32(len(p.tiers)); i >= named {
-		return p.overrides[i-named]
-	}
-	return p.tiers[i]
-}
-
-// Overrides returns how many keys in the directory have limits of their own.
-func (p *Policy) Overrides() int { return len(p.overrides) }
-
 // Tiers returns all tiers in the order of the file, without those of single keys. The caller owns the slice.
 func (p *Policy) Tiers() []*limiter.Tier { return append([]*limiter.Tier(nil), p.tiers...) }
 
@@ -322,12 +285,14 @@ func (p *Policy) Tiers() []*limiter.Tier { return append([]*limiter.Tier(nil), p
 // directory, the default tier unless unknown keys are refused, and all tiers without any_key if keys are looked up. It leaves out
 // the tiers of single keys. The caller owns the slice.
 func (p *Policy) KeyTiers() (tiers []*limiter.Tier) {
-	used := make([]bool, len(p.tiers)+len(p.overrides))
-	for _, e := range p.keys {
-		used[e.tier] = used[e.tier] || e.status == Active
+	used := make(map[string]bool)
+	for hash, e := range p.keys {
+		if e.status == Active {
+			used[p.Listed(hash).Tier.Name()] = true
+		}
 	}
-	for i, t := range p.tiers {
-		if used[i] || p.keyLookup != nil && !p.anyKey[t.Name()] || t == p.defaultTier && !p.requireKnown {
+	for _, t := range p.tiers {
+		if used[t.Name()] || p.keyLookup != nil && !p.anyKey[t.Name()] || t == p.defaultTier && !p.requireKnown {
 			tiers = append(tiers, t)
 		}
 	}
@@ -336,8 +301,8 @@ func (p *Policy) KeyTiers() (tiers []*limiter.Tier) {
 
 // limits yields all that has windows: the tiers, those of single keys, the removed ones, and their meters.
 func (p *Policy) limits(yield func(*limiter.Tier) bool) {
-	for _, of := range [...][]*limiter.Tier{p.tiers, p.overrides, p.RemovedTiers()} {
-		for _, t := range of {
+	for _, of := range [...]iter.Seq[*limiter.Tier]{slices.Values(p.tiers), p.overriddenTiers, slices.Values(p.RemovedTiers())} {
+		for t := range of {
 			if !yield(t) || slices.ContainsFunc(t.Meters(), func(m *limiter.Tier) bool { return !yield(m) }) {
 				return
 			}
@@ -397,7 +362,3 @@ func (p *Policy) AcceptsAnyKey(tier string) bool { return p.anyKey[tier] }
 
 // Keys returns the number of keys in the directory.
 func (p *Policy) Keys() int { return len(p.keys) }
-
-// Fingerprint returns 16 hex digits. Two policies have the same digits if their files say the same, however they are
-// written: the order of tiers and of keys does not matter, but the order of a tier's windows does.
-func (p *Policy) Fingerprint() string { return p.fingerprint }

@@ -61,16 +61,6 @@ func (p *Policy) RemovedTiers() (tiers []*limiter.Tier) {
 	return tiers
 }
 
-// OfLookup is [Policy.OfCall] for a tier that a key lookup has returned. It also finds removed tiers.
-func (p *Policy) OfLookup(named string) (*limiter.Tier, error) {
-	if len(p.removed) > 0 {
-		if name, day := limiter.CutRenewalDay(named); p.removed[name] != nil {
-			return p.removed[name].RenewingOn(day), nil
-		}
-	}
-	return p.OfCall(named)
-}
-
 // meterOfRemoved is [Policy.Meter] for the meters of removed tiers.
 func (p *Policy) meterOfRemoved(name string) (string, bool) {
 	for _, t := range p.removed {

@@ -7,20 +7,11 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// A windowList is the windows of a tier, a key or a meter.
-type windowList struct {
-	windows []limiter.Window
-	kind    limiter.Kind
-}
-
-// windows reads a list of windows, which is empty if f is absent. If it reports a problem, the result must
-// not be used.
-func (b *builder) windows(f field) (list windowList) {
-	items, ok := b.Items(f)
-	if !ok {
-		return list
-	}
-	if len(items) < 1 || len(items) > limiter.MaxWindows {
+// windows reads f, which is a list that isn't empty. If it reports a problem, the result must not be used.
+func (b *builder) windows(f field) *allowance {
+	list := new(allowance)
+	items, _ := b.Items(f)
+	if len(items) > limiter.MaxWindows {
 		b.Report(f, "must have 1 to %d windows, has %d", limiter.MaxWindows, len(items))
 		return list
 	}
@@ -37,7 +28,7 @@ func (b *builder) windows(f field) (list windowList) {
 	}
 	if len(others) > 1 && !list.kind.IsSliding() {
 		b.Report(others[1], "a window with burst or fixed can only be combined with calendar_day and calendar_month: "+
-			"keep one rate limit here, and give each of the others a meter of its own")
+			"keep one rate limit here, give each of the others a meter of its own, and add those meters to your routes or calls")
 	}
 	return list
 }

@@ -33,12 +33,12 @@ func (c *Config) KeepFixed(old *Config) (kept []string) {
 	return kept
 }
 
-// Same reports whether both configurations have equal fields, and policies with the same fingerprint. Their policies must not be
+// Same reports whether both configurations have equal fields, and policies that say the same. Their policies must not be
 // nil.
 func (c *Config) Same(other *Config) bool {
 	a, b := *c, *other
 	// The fingerprint doesn't show if relative paths now start at another folder.
-	if a.Policy.Fingerprint() != b.Policy.Fingerprint() || a.Policy.BuiltIn() != b.Policy.BuiltIn() ||
+	if !a.Policy.Same(b.Policy) || a.Policy.BuiltIn() != b.Policy.BuiltIn() ||
 		!lookup.SameConnection(a.Policy.KeyLookup(), b.Policy.KeyLookup()) {
 		return false
 	}

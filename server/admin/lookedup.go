@@ -111,7 +111,7 @@ func (s subject) plan() account.Plan {
 		return account.OfOrganization(s.cached.Organization, account.Application)
 	}
 	if s.own != nil {
-		return s.own.RestrictedBy(s.cached.Plan())
+		return s.own.Over(s.cached.Plan())
 	}
 	return s.cached.Plan()
 }
@@ -179,7 +179,7 @@ func (s *service) listedOrganizationStanding(ctx context.Context, n *names, of *
 }
 
 // verifiedStanding returns the standing of a key that has the plan r from the policy or the call, and
-// that the application can block.
+// that the application can block or, if it is listed, complete.
 func (s *service) verifiedStanding(ctx context.Context, n *names, of *subject, r policy.Resolution) standing {
 	key := *of
 	key.sha256, key.own, key.cached, key.answers = r.SHA256, new(account.OfKey(&r)), nil, nil
@@ -192,10 +192,11 @@ func (s *service) verifiedStanding(ctx context.Context, n *names, of *subject, r
 		return st
 	}
 	plan := key.plan()
-	if plan.Status == r.Status && !e.differs(key.cached, e.database) {
+	if plan == *key.own && !e.differs(key.cached, e.database) {
 		return st
 	}
-	if st.Status = plan.Status; plan.Organization.Status == plan.Status {
+	st.Status, st.Tier, st.RenewsOn, st.OrganizationOnly = plan.Status, plan.Tier, plan.RenewsOn, plan.Counts == account.SharedCount
+	if plan.Organization.Name != "" {
 		st.Organization = &plan.Organization
 	}
 	of.lookedUp, of.cached, st.enforcement, st.problem = true, key.cached, e, cachedProblem(e)

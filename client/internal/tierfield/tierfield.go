@@ -48,6 +48,9 @@ func Check(text string) (code contract.Code, problem string) {
 		return checkLimits(limits), "limits are written as =60/1m,1000/1h;5;tokens=100000/1m: up to 4 windows " +
 			"of 1 to 1000000000 units, each with another period of 10ms to 30d, up to 100000 runs, and each meter once"
 	}
+	if name, limits, ok := strings.Cut(WithoutRenewalDay(text), "~="); ok && name != "" && checkLimits(limits) == "" {
+		text = name // a gateway names the tier of a looked-up key together with the key's custom limits
+	}
 	if text != Organization && strings.Trim(WithoutRenewalDay(text), nameChars) != "" {
 		return contract.InvalidRequest, "no such tier: a name has letters, digits, _ and -, and limits begin with an equals sign"
 	}

@@ -158,6 +158,8 @@ const (
 	Reason_REASON_TABLE_FULL Reason = 7
 	// The lookup of the key in your application is still in progress, or has failed.
 	Reason_REASON_LOOKUP_PENDING Reason = 8
+	// The request uses a meter that is `none` in the key's plan, so waiting doesn't help.
+	Reason_REASON_NOT_IN_PLAN Reason = 9
 )
 
 // Enum value maps for Reason.
@@ -172,6 +174,7 @@ var (
 		6: "REASON_KEY_SUSPENDED",
 		7: "REASON_TABLE_FULL",
 		8: "REASON_LOOKUP_PENDING",
+		9: "REASON_NOT_IN_PLAN",
 	}
 	Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":         0,
@@ -183,6 +186,7 @@ var (
 		"REASON_KEY_SUSPENDED":       6,
 		"REASON_TABLE_FULL":          7,
 		"REASON_LOOKUP_PENDING":      8,
+		"REASON_NOT_IN_PLAN":         9,
 	}
 )
 
@@ -311,8 +315,8 @@ type CheckRequest struct {
 	// none of them. An amount of 0 counts nothing, but requires the meter to have at least one unit
 	// left.
 	//
-	// A meter that the key's tier doesn't have is unlimited. A meter that neither the policy nor the
-	// per-request limits define is an error.
+	// A meter that is `none` in the key's plan denies the request, whatever the amount. A meter that
+	// neither the policy nor the per-request limits define is an error.
 	Meters map[string]uint32 `protobuf:"bytes,6,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Only for gateways that look up keys themselves, such as `sluice gateway`. For all other
 	// callers, the node finds the organization and ignores this field.
@@ -498,7 +502,8 @@ type Decision struct {
 	// Whether the request is allowed. If it is, its cost has been counted.
 	Allowed bool `protobuf:"varint,1,opt,name=allowed,proto3" json:"allowed,omitempty"`
 	// The window's limit in units, from 1 to 1,000,000,000. For a token bucket it is the burst. It is
-	// 0 if the key has no known tier.
+	// 0 if the key has no known tier, or if its tier doesn't limit requests. `remaining` and the
+	// reset time then describe no window.
 	Limit uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	// How many units the key could use right now, from 0 to `limit`.
 	Remaining uint32 `protobuf:"varint,3,opt,name=remaining,proto3" json:"remaining,omitempty"`
@@ -517,7 +522,7 @@ type Decision struct {
 	// Whether some of the key's earlier requests may be missing from the count. It is never
 	// `EXACTNESS_UNSPECIFIED`.
 	Exactness Exactness `protobuf:"varint,8,opt,name=exactness,proto3,enum=sluice.v1.Exactness" json:"exactness,omitempty"`
-	// The state of each of the tier's one to four windows, in the tier's order. The list is filled if
+	// The state of each of the tier's windows, up to four, in the tier's order. The list is filled if
 	// the request has `explain`, or if the request has `meters` and a limit denied it. It is empty if
 	// the key is unknown, revoked or suspended.
 	Windows []*WindowState `protobuf:"bytes,9,rep,name=windows,proto3" json:"windows,omitempty"`
@@ -890,8 +895,8 @@ func (x *WouldDeny) GetMeters() map[string]*MeterState {
 type MeterState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The limit of the meter's window with the fewest units left, from 1 to 1,000,000,000. It is 0 if
-	// the tier doesn't limit this meter, or if the key is unknown, revoked or suspended. No other
-	// field is set then.
+	// the meter is `unlimited` or `none` in the key's plan, or if the key is unknown, revoked or
+	// suspended. No other field is set then, except `reason` for `none`.
 	Limit uint32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
 	// How many units of the meter the key could use right now, from 0 to `limit`.
 	Remaining uint32 `protobuf:"varint,2,opt,name=remaining,proto3" json:"remaining,omitempty"`
@@ -2197,7 +2202,8 @@ type AcquireResponse struct {
 	// How many runs the key has now, from 0 to 100,000. The number includes this run if it was
 	// granted.
 	InUse uint32 `protobuf:"varint,4,opt,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`
-	// How many concurrent runs the tier allows, from 0 to 100,000.
+	// How many concurrent runs the tier allows, up to 100,000. It is 0 if the tier allows none, or has
+	// no concurrency limit. Only in the first case is a run denied without `retry_after_ms`.
 	Limit uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	// How long to wait before you try again, in milliseconds. It is at least 1, and is set only in
 	// denials for which waiting helps.
@@ -3257,7 +3263,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\bCalendar\x12\x18\n" +
 	"\x14CALENDAR_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fCALENDAR_DAY\x10\x01\x12\x12\n" +
-	"\x0eCALENDAR_MONTH\x10\x02*\xf4\x01\n" +
+	"\x0eCALENDAR_MONTH\x10\x02*\x8c\x02\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13REASON_RATE_LIMITED\x10\x01\x12\x1e\n" +
@@ -3267,7 +3273,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x12REASON_KEY_REVOKED\x10\x05\x12\x18\n" +
 	"\x14REASON_KEY_SUSPENDED\x10\x06\x12\x15\n" +
 	"\x11REASON_TABLE_FULL\x10\a\x12\x19\n" +
-	"\x15REASON_LOOKUP_PENDING\x10\b*m\n" +
+	"\x15REASON_LOOKUP_PENDING\x10\b\x12\x16\n" +
+	"\x12REASON_NOT_IN_PLAN\x10\t*m\n" +
 	"\tExactness\x12\x19\n" +
 	"\x15EXACTNESS_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fEXACTNESS_EXACT\x10\x01\x12\x18\n" +

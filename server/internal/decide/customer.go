@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/customer/policy"
@@ -74,6 +75,10 @@ func (r *resolver) startCustomer(it *resolved, item *Item, of *policy.Resolution
 		shared := of.OrganizationOnly || fromGateway && item.Organization == of.Organization.Name
 		o, _ := r.service.Lookups.Listed(r.rules.policy, of.Organization) // a listed key waits only for its own lookup
 		plan = plan.In(o, shared)
+	case of.Known && fromGateway && item.Organization != "": // this node's own lookup may take too long
+		lookedUp := r.planOfGateway(item)
+		lookedUp.Source, lookedUp.Organization.Name = account.Application, strings.Clone(item.Organization)
+		plan = plan.Over(lookedUp)
 	}
 	if err := r.usePlanFor(it, item, plan); err != nil {
 		return err

@@ -182,7 +182,7 @@ func (it *resolved) refuse(r *Result) {
 	if it.lease != nil {
 		r.Lease = &Lease{Reason: it.refused, Exactness: limiter.Exact, RetryAfter: wait}
 		if it.tier != nil {
-			r.Lease.Limit = it.tier.Concurrent()
+			r.Lease.Limit = runLimitOf(it.tier)
 		}
 	}
 }
@@ -265,6 +265,9 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if it.refused == limiter.ReasonNone {
 		c.resolver.describeTier(it, r)
 	}
+	if it.refused == limiter.ReasonNone && (r.Limit == limiter.MaxLimit || r.Windows != nil || r.Meters != nil || r.Lease != nil) {
+		r.hideAbsentLimits(it.tier)
+	}
 	r.DecidedAt = by.wall.UnixNano()
 	r.ResetUnix = resetUnix(r.DecidedAt, &r.Decision)
 	if it.period {
@@ -311,7 +314,10 @@ func (it *resolved) periodOf(r *Result) time.Duration {
 			return w.Per
 		}
 	}
-	return it.tier.Windows()[0].Per
+	if windows := it.tier.Windows(); len(windows) > 0 { // the key's leader may have another policy
+		return windows[0].Per
+	}
+	return 0
 }
 
 // deniedCalendar returns the kind of calendar window whose period must end before the item passes.
@@ -342,12 +348,4 @@ func (it *resolved) deniedCalendar(r *Result) sluicev1.Calendar {
 		return sluicev1.Calendar_CALENDAR_MONTH
 	}
 	return sluicev1.Calendar_CALENDAR_DAY
-}
-
-// limitOf returns the limit of a tier, 0 if that is nil.
-func limitOf(t *limiter.Tier) uint32 {
-	if t == nil {
-		return 0
-	}
-	return t.Limit()
 }

@@ -78,10 +78,11 @@ func (r *resolver) callerIsGateway() bool {
 
 // describeTier adds the settings of the item's tier that a gateway without the policy needs.
 func (r *resolver) describeTier(it *resolved, result *Result) {
-	if it.tier.MaxBody() == 0 && !it.explain || !r.callerIsGateway() {
+	maxBody := it.plan.MaxBody(r.rules.policy)
+	if maxBody == 0 && !it.explain || !r.callerIsGateway() {
 		return
 	}
-	result.MaxBody = it.tier.MaxBody()
+	result.MaxBody = maxBody
 	if it.readsUsage() {
 		for _, m := range it.tier.Meters() {
 			result.TierMeters = append(result.TierMeters, m.MeterName())

@@ -12,7 +12,8 @@ import (
 )
 
 // This file applies the most severe status to an item whose limits don't come from this node's own
-// lookup, but from the policy, a gateway or the call. customer/lookup/verify.go says when it waits.
+// lookup, but from the policy, a gateway or the call. A listed key also gets what its entry doesn't name.
+// customer/lookup/verify.go says when it waits.
 
 // gatewayPatience replaces lookup.Patience for a gateway's call, which has waited for a lookup already.
 const gatewayPatience = 250 * time.Millisecond
@@ -44,7 +45,7 @@ func (r *resolver) verifyKey(it *resolved, item *Item, of *policy.Resolution) {
 	}
 }
 
-// A verification is a lookup that can only make an item's status more severe.
+// A verification is the lookup of a key that has a plan without it.
 type verification struct {
 	pending      *lookup.Pending
 	organization string // the ID that a gateway has sent with the key, or ""
@@ -81,6 +82,7 @@ func (r *resolver) askForStatus(it *resolved, item *Item, of *policy.Resolution)
 // gateway has sent with the key, or "".
 func (r *resolver) restrictByAnswer(it *resolved, answer *lookup.Answer, organization string) {
 	r.restrict(it, answer.Plan())
+	it.explainIfNeeded()
 	if organization != "" && organization != answer.Organization.Name {
 		r.restrictByOrganization(it, organization)
 	}
@@ -97,9 +99,9 @@ func (r *resolver) restrictByOrganization(it *resolved, id string) {
 	}
 }
 
-// restrict gives the item the status of other, if that is more severe.
+// restrict gives the item the result of [account.Plan.Over].
 func (r *resolver) restrict(it *resolved, other account.Plan) {
-	if plan := it.plan.RestrictedBy(other); plan.Status != it.plan.Status {
+	if plan := it.plan.Over(other); plan != it.plan {
 		r.use(it, plan)
 	}
 }

@@ -158,7 +158,7 @@ func (u *OrganizationUsage) usePlan(o *policy.Organization, source sluicev1.Plan
 
 // noWindows is read for an organization without a tier if the policy has no calendar windows. That
 // still finds its runs.
-var noWindows, _ = limiter.NewTier(limiter.TierSpec{Name: "(none)", Windows: []limiter.Window{{Limit: 1, Per: limiter.MinPer}}})
+var noWindows, _ = limiter.NewTier(limiter.TierSpec{Name: "(none)"})
 
 // readUsage sets the usage or the error of each result that has no error yet.
 func (s *Service) readUsage(ctx context.Context, results []OrganizationUsage) {

@@ -134,7 +134,16 @@ func AnswerOf(p *policy.Policy, cached *peer.CachedAnswer) lookup.Answer {
 		a.Organization = policy.Organization{Name: cached.OrganizationID, DisplayName: o.Name, Status: statusOf(o.Status)}
 		a.Organization.Tier = p.ByRefWithQuota(o.Tier, o.Quota)
 	}
+	a.RenewsOn, a.Organization.RenewsOn = renewalDayOf(a.Tier), renewalDayOf(a.Organization.Tier)
 	return a
+}
+
+// renewalDayOf returns the billing day of a tier, which may be nil, or 0 if it has no monthly window.
+func renewalDayOf(tier *limiter.Tier) uint8 {
+	if tier == nil || !tier.HasMonthlyWindows() {
+		return 0
+	}
+	return uint8(tier.RenewsOn())
 }
 
 func statusOf(name string) policy.Status {

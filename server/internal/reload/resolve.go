@@ -51,7 +51,7 @@ func resolve(current Snapshot, p policyCandidate, r rulesCandidate) (next Snapsh
 		if r.rules != nil && current.mismatch(p.policy, r.rules) == nil {
 			found.policy = nil
 		}
-		if found.policy == nil && p.policy.Fingerprint() != current.Policy.Fingerprint() {
+		if found.policy == nil && !p.policy.Same(current.Policy) {
 			next.Policy = p.policy.KeepingTiersOf(current.Policy)
 		}
 	}

@@ -256,9 +256,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 			"add the line default_tier: "+p.Tiers()[0].Name())
 	}
 	all = append(all, fieldWarnings(p.UnusedRenewalDays(),
-		"renews_on has no effect, because the limits have no calendar_month window. A key and its organization each need their own renews_on")...)
-	all = append(all, fieldWarnings(p.DroppedQuotas(),
-		"a key's own windows replace all of the tier's, so it no longer has the tier's daily or monthly quota. To keep that, repeat it in the key's windows")...)
+		"renews_on has no effect, because it applies to no calendar_month window. For a key that shares its organization's plan, set it on the organization")...)
 	all = append(all, timeZoneWarnings(p)...)
 	all = append(all, keyLookupWarnings(p.KeyLookup())...)
 	for _, nothing := range []string{"", "\n", "\r\n"} {

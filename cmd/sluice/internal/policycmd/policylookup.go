@@ -133,7 +133,7 @@ func (k *checkedKey) ask(ctx context.Context, p *policy.Policy) {
 		k.lookup.Outcome = lookupUnknown
 	}
 	if k.Known {
-		k.restrictBy(r.Plan())
+		k.addLookup(r.Plan())
 		return
 	}
 	k.Tier, k.Status, k.name = r.Tier, r.Status, r.Name
@@ -142,11 +142,12 @@ func (k *checkedKey) ask(ctx context.Context, p *policy.Policy) {
 	}
 }
 
-// restrictBy gives a listed key the status that the application has for it, if that is more severe.
-func (k *checkedKey) restrictBy(application account.Plan) {
-	plan := account.OfKey(&k.Resolution).RestrictedBy(application)
+// addLookup completes the entry of a listed key with what the application says about it.
+func (k *checkedKey) addLookup(application account.Plan) {
+	plan := account.OfKey(&k.Resolution).Over(application)
 	k.Status, k.blockedByApplication = plan.Status, plan.Status != k.Status
-	if k.blockedByApplication && plan.Organization.Status == plan.Status {
+	k.Tier, k.RenewsOn, k.OrganizationOnly = plan.Tier, plan.RenewsOn, plan.Counts == account.SharedCount
+	if plan.Organization.Name != "" {
 		k.Organization = &plan.Organization
 	}
 }

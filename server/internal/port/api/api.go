@@ -80,10 +80,10 @@ func WouldDeny(r *decide.Result) *sluicev1.WouldDeny {
 	return m
 }
 
-// meterState returns m, one of the meters of r, as a message. That is empty, not nil, if m has no limit.
+// meterState returns m, one of the meters of r, as a message. If m has no limit, that has at most a reason.
 func meterState(r *decide.Result, m *limiter.Meter) *sluicev1.MeterState {
 	if m.Limit == 0 {
-		return new(sluicev1.MeterState)
+		return &sluicev1.MeterState{Reason: sluicev1.Reason(m.Reason)}
 	}
 	state := &sluicev1.MeterState{
 		Limit: m.Limit, Remaining: m.Remaining, ResetUnix: r.ResetUnixOf(m), ResetAfterMs: Millis(m.Reset), RetryAfterMs: wait(m.RetryAfter),

@@ -51,24 +51,25 @@ func organizationUsage(u *decide.OrganizationUsage) *sluicev1.OrganizationUsage 
 		return m
 	}
 	if u.Source != sluicev1.PlanSource_PLAN_SOURCE_UNSPECIFIED {
-		m.Tier, m.RunsLimit, m.Shadow = u.Tier.Name(), new(u.Tier.Concurrent()), u.Tier.Shadow()
+		if m.Tier, m.Shadow = u.Tier.Name(), u.Tier.Shadow(); !u.Tier.UnlimitedRuns() {
+			m.RunsLimit = new(u.Tier.Concurrent())
+		}
 		if u.RenewsOn == 0 && u.Tier.HasMonthlyWindows() { // the caller named no day, and no month is stored
 			m.RenewsOn = 1
 		}
 	}
-	if m.GetTier() != "" || u.Windows[0].IsCalendar() { // else it is the filler of Policy.CalendarTier
-		m.Windows = windowUsages(u.Windows, m, u)
-	}
-	m.Meters = make(map[string]*sluicev1.MeterUsage)
+	m.Windows, m.Meters = windowUsages(u.Windows, m, u), make(map[string]*sluicev1.MeterUsage)
 	for i, meter := range u.Tier.Meters() {
-		m.Meters[meter.MeterName()] = &sluicev1.MeterUsage{Windows: windowUsages(u.Meters[i], m, u)}
+		if windows := windowUsages(u.Meters[i], m, u); len(windows) > 0 {
+			m.Meters[meter.MeterName()] = &sluicev1.MeterUsage{Windows: windows}
+		}
 	}
 	return m
 }
 
 // windowUsages returns the messages for windows of u. of is the message for u so far.
 func windowUsages(states []limiter.WindowState, of *sluicev1.OrganizationUsage, u *decide.OrganizationUsage) (all []*sluicev1.WindowUsage) {
-	for _, w := range states {
+	for _, w := range limiter.ShownStates(states) {
 		m := &sluicev1.WindowUsage{Calendar: Calendar(w.Per), PerMs: Millis(w.Per), Used: w.Used, Refill: refill(w.Kind), Fixed: fixed(w.Kind)}
 		if of.GetTier() != "" {
 			m.Limit, m.Remaining = new(w.Limit), new(w.Remaining)

@@ -279,11 +279,11 @@ func appendMeters(b []byte, number protowire.Number, r *decide.Result, meters li
 	return b
 }
 
-// appendMeter appends the fields of a MeterState, for one of the meters of r. It writes no tag or length around them, and nothing
-// at all if m.Limit is 0.
+// appendMeter appends the fields of a MeterState, for one of the meters of r. It writes no tag or length around them, and at most
+// the reason if m.Limit is 0.
 func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	if m.Limit == 0 {
-		return b
+		return appendUint32(b, 6, uint32(m.Reason))
 	}
 	b = appendUint32(b, 1, m.Limit)
 	b = appendUint32(b, 2, m.Remaining)

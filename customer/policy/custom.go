@@ -1,0 +1,76 @@
+package policy
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/overten/sluice/limiter"
+)
+
+// This file has the tiers of customers for whom the application returns limits next to a tier.
+
+// WithLimits returns the text by which [Policy.OfLookup] finds a tier with a customer's custom limits.
+func WithLimits(tier, limits string) string { return tier + layerSeparator + limits }
+
+// CutLimits is the inverse of [WithLimits], and leaves out a renewal day. limits is empty for any other text.
+func CutLimits(text string) (tier, limits string) {
+	text, _ = limiter.CutRenewalDay(text)
+	if tier, limits, _ = strings.Cut(text, layerSeparator); !IsCallLimits(limits) {
+		return text, ""
+	}
+	return tier, limits
+}
+
+// OfLookup is [Policy.OfCall] for a tier that a key lookup has returned. It also finds removed tiers, and
+// the results of [WithLimits].
+func (p *Policy) OfLookup(named string) (*limiter.Tier, error) {
+	if t := p.byName[named]; t != nil {
+		return t, nil
+	}
+	ref, day := limiter.CutRenewalDay(named)
+	if t := p.removed[ref]; t != nil {
+		return t.RenewingOn(day), nil
+	}
+	name, limits := CutLimits(ref)
+	if limits == "" {
+		return p.OfCall(named)
+	}
+	base := p.byRef(name)
+	if base == nil || IsCallLimits(name) {
+		return nil, ErrUnknownTier
+	}
+	if _, err := p.limitsOfCall(limits); err != nil {
+		return nil, err
+	}
+	t, err := p.customized(base, limits, ref)
+	if err != nil {
+		return nil, err
+	}
+	return t.RenewingOn(day), nil
+}
+
+// customized returns base with the limits in text. ref names the result.
+func (p *Policy) customized(base *limiter.Tier, text, ref string) (*limiter.Tier, error) {
+	return p.parsed.get(ref, func(string) (*limiter.Tier, error) {
+		text := strings.Clone(text) // it may be part of a message
+		named, err := ParseCallLimits(text)
+		if err != nil {
+			return nil, err
+		}
+		t, err := withLayer(base, text, func(spec *limiter.TierSpec) { limitsOf(named, namesRuns(text)).applyTo(spec, replaceBySpan) })
+		if err != nil {
+			return nil, badLimits("can't be combined with the windows that the customer keeps from its tier, because %s", combinationRule)
+		}
+		return t, nil
+	})
+}
+
+// namesRuns reports whether valid limits have a number of runs, which may be 0.
+func namesRuns(text string) bool {
+	parts := strings.Split(text, ";")
+	if len(parts) < 2 {
+		return false
+	}
+	_, err := strconv.Atoi(parts[1])
+	return err == nil
+}
