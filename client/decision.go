@@ -58,7 +58,7 @@ type Decision struct {
 	// ResetAt is set if Reset ends with a period of a calendar window or a fixed window. Prefer it to the present time
 	// plus Reset, which is late by the time that the response took. If Reason is RateLimited, it is when the allowance
 	// renews that has denied the request. Its location is time.UTC only for a calendar window in UTC. Otherwise it has
-	// the offset of the tier's time zone, or the offset 0 for a fixed window.
+	// the offset of the tier's time zone.
 	ResetAt time.Time `json:",omitzero"`
 	// WouldDeny is set if the request is allowed only because its tier is a dry run.
 	WouldDeny *WouldDeny `json:",omitzero"`

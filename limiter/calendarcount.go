@@ -99,6 +99,9 @@ func (ev *evaluation) readPeriods(t *Table, s *state, id Identity) {
 	if ev.tier.fixedPer > 0 {
 		ev.fixed = ev.calendar.clock.fixedPeriodAt(ev.now, ev.tier.fixedPer)
 	}
+	if !ev.tier.hasCalendar {
+		return
+	}
 	today := ev.calendar.clock.date(ev.now)
 	for unit := range calendarUnits {
 		if ev.tier.counts(unit) {

@@ -11,24 +11,25 @@ import (
 type periodCounter struct {
 	rig    *kindRig
 	counts map[time.Time]int64 // by the start of the period
+	// period returns the current one, in the time zone of the tier.
+	period func() (start, end time.Time)
 }
 
 func (o *periodCounter) per() time.Duration { return o.rig.tier.Windows()[0].Per }
-
-func (o *periodCounter) start() time.Time { return o.rig.wall.Truncate(o.per()) }
 
 func (o *periodCounter) typicalGap() time.Duration {
 	return o.per() / time.Duration(o.rig.tier.Limit())
 }
 
 func (o *periodCounter) decide(cost Cost) Decision {
-	limit, end := o.rig.tier.Limit(), o.start().Add(o.per())
-	d := Decision{Limit: limit, Remaining: uint32(max(int64(limit)-o.counts[o.start()], 0))}
+	limit := o.rig.tier.Limit()
+	start, end := o.period()
+	d := Decision{Limit: limit, Remaining: uint32(max(int64(limit)-o.counts[start], 0))}
 	if d.Remaining < limit {
 		d.Reset = roundUp(end.Sub(o.rig.wall))
 	}
 	if d.Remaining < limit && end.Nanosecond() == 0 {
-		d.ResetAt, d.FixedReset = Boundary{Unix: uint32(end.Unix())}, true
+		d.ResetAt, d.FixedReset = Boundary{uint32(end.Unix()), int32(offsetOf(end))}, true
 	}
 	switch {
 	case uint32(cost) > limit:
@@ -42,7 +43,7 @@ func (o *periodCounter) decide(cost Cost) Decision {
 }
 
 func (o *periodCounter) count(cost Cost) func(Cost) {
-	start := o.start()
+	start, _ := o.period()
 	o.counts[start] += int64(cost)
 	return func(real Cost) { o.counts[start] += int64(real) - int64(cost) }
 }
@@ -59,7 +60,11 @@ func TestFixedWindowAgainstCounter(t *testing.T) {
 				specs = append(specs, fixedSpec(limit, periods[int(seed)%len(periods)]))
 			}
 			r := newKindRig(t, specs[int(seed)%len(specs)])
-			oracle := &periodCounter{r, map[time.Time]int64{}}
+			oracle := &periodCounter{rig: r, counts: map[time.Time]int64{}}
+			oracle.period = func() (start, end time.Time) {
+				start = r.wall.Truncate(oracle.per())
+				return start, start.Add(oracle.per())
+			}
 			trial := kindTrial{kindRig: r, oracle: oracle, random: rand.New(rand.NewPCG(seed, 2)), specs: specs}
 			trial.run(2000)
 		})

@@ -24,7 +24,8 @@ type Kind struct {
 	// Refill makes the window a token bucket, which starts full and refills continuously at this rate.
 	// The window must be a result of [Rate.Bucket].
 	Refill Rate
-	// Fixed makes the whole limit return at each multiple of the period in UTC: see [Table.SetWallClock].
+	// Fixed makes the whole limit return at each multiple of the period on the clock of TierSpec.Zone: see
+	// [Table.SetWallClock].
 	Fixed bool
 }
 

@@ -75,7 +75,7 @@ type TierSpec struct {
 
 	Kind       Kind            // of Windows
 	MeterKinds map[string]Kind // by name, of the Meters whose windows don't slide
-	Zone       *time.Location  // in which the calendar windows of the tier and its meters begin; nil: UTC
+	Zone       *time.Location  // of the calendar windows and fixed windows of the tier and its meters; nil: UTC
 
 	UnlimitedRuns bool     // Concurrent is ignored: see [Tier.UnlimitedRuns]
 	Excluded      []string // meters that no call may name; none of them may be in Meters
@@ -100,7 +100,7 @@ type Tier struct {
 	reach    int64   // ms: for how long a hit affects the sliding windows or the bucket
 	bucket   *bucket // nil unless one of the windows is a token bucket
 	fixedPer int64   // ms: the period of the fixed window; 0: there is none
-	zone     *zone   // nil for UTC, and without calendar windows
+	zone     *zone   // nil for UTC, and without calendar windows or a fixed window
 
 	hasCalendar  bool                 // one of the windows is a calendar window
 	anyCalendar  bool                 // the same, with the windows of the meters
@@ -202,7 +202,7 @@ func newTier(spec TierSpec) (*Tier, error) {
 	if spec.Kind.IsSliding() {
 		t.reach = t.longest
 	}
-	if t.hasCalendar {
+	if t.hasCalendar || t.fixedPer > 0 {
 		t.zone = newZone(spec.Zone)
 	}
 	t.half, t.fastPart = t.halved(), t.withoutCalendar()
@@ -228,7 +228,8 @@ func (t *Tier) addWindow(i int, w Window) {
 		t.maxLimit = max(t.maxLimit, t.bucket.mostUnits())
 	case t.spec.Kind.Fixed:
 		t.windows[i] = window{limit: w.Limit, kind: fixedWindow, per: per}
-		t.fixedPer, t.quantum, t.longest = per, w.quantum(), per+skewOf(per).ceilMillis()
+		t.fixedPer, t.quantum = per, w.quantum()
+		t.longest = longestFixedPeriod(per, t.spec.Zone) + skewOf(per).ceilMillis()
 	default:
 		t.windows[i] = window{limit: w.Limit, per: per}
 		t.longest = max(t.longest, per)
@@ -284,8 +285,12 @@ func halfOf(limit uint32) uint32 { return limit - limit/2 }
 func (t *Tier) Retention() time.Duration { return time.Duration(millis(t.longest)) }
 
 // Longest returns the longest period of the tier's windows. That of a calendar window is one day, or 31.
-// That of a token bucket is the time that it takes to fill.
+// That of a token bucket is the time that it takes to fill. That of a fixed window allows for a change of
+// the clocks.
 func (t *Tier) Longest() (longest time.Duration) {
+	if t.fixedPer > 0 {
+		longest = time.Duration(millis(longestFixedPeriod(t.fixedPer, t.spec.Zone)))
+	}
 	for _, w := range t.spec.Windows {
 		longest = max(longest, w.Per.Truncate(time.Millisecond))
 	}

@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"sort"
 	"sync/atomic"
 	"time"
 )
@@ -20,14 +21,15 @@ func (b Boundary) Time() time.Time {
 	return time.Unix(int64(b.Unix), 0).In(time.FixedZone("", int(b.Offset)))
 }
 
-// Zone returns the time zone of the calendar windows of the tier and its meters. nil means UTC.
+// Zone returns the time zone of the calendar windows and fixed windows of the tier and its meters. nil means UTC.
 func (t *Tier) Zone() *time.Location { return t.spec.Zone }
 
-// A zone says when the days of a time zone begin. It is safe for concurrent use.
+// A zone says when the days of a time zone begin, and when its clocks change. It is safe for concurrent use.
 type zone struct {
 	location *time.Location
 	// starts caches the days around the present, which take long to look up. Each item is a packed dayStart.
 	starts [64]atomic.Uint64
+	change atomic.Pointer[clockChange] // the latest result of changeNear
 }
 
 // newZone returns nil, which stands for UTC, if location is nil.
@@ -67,6 +69,32 @@ func (z *zone) lookUp(d Date) dayStart {
 func (z *zone) offsetAt(unix int64) int64 {
 	_, offset := time.Unix(unix, 0).In(z.location).Zone()
 	return int64(offset)
+}
+
+// A clockChange is a change of a zone's offset, such as the start of daylight saving time.
+type clockChange struct {
+	day           int64 // the argument of changeNear
+	unix          int64 // the first second with the new offset
+	before, after int32 // seconds ahead of UTC; equal if there is no change
+}
+
+// changeNear returns the change on a day in UTC, counted from 1970, or on the day before or after it. No
+// zone has two within three days.
+func (z *zone) changeNear(day int64) *clockChange {
+	if cached := z.change.Load(); cached != nil && cached.day == day {
+		return cached
+	}
+	return z.findChange(day)
+}
+
+func (z *zone) findChange(day int64) *clockChange {
+	const span = 3 * daySeconds
+	from := (day - 1) * daySeconds
+	before, after := z.offsetAt(from), z.offsetAt(from+span)
+	elapsed := sort.Search(int(span), func(i int) bool { return z.offsetAt(from+int64(i)) == after })
+	change := &clockChange{day, from + int64(elapsed), int32(before), int32(after)}
+	z.change.Store(change)
+	return change
 }
 
 // A dayStart has a date in 16 bits, and two signed numbers of seconds in 24 bits each: how long after 00:00

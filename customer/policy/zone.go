@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/internal/timezone"
@@ -26,13 +27,18 @@ func (b *builder) timeZone(f field) *time.Location {
 
 // noteTimeZone remembers the field time_zone of a tier or a key if it has no effect on tier.
 func (b *builder) noteTimeZone(f field, tier *limiter.Tier) {
-	if f.Given() && tier != nil && tier.Zone() != nil && !tier.HasCalendarWindows() {
+	if f.Given() && tier != nil && tier.Zone() != nil && !followsClock(tier) {
 		b.policy.unusedTimeZones = append(b.policy.unusedTimeZones, f.Path)
 	}
 }
 
-// UnusedTimeZones returns the paths of the time_zone fields whose tier or key has no calendar window.
-// The caller must not change the slice.
+// followsClock reports whether t or one of its meters has a calendar window or a fixed window.
+func followsClock(t *limiter.Tier) bool {
+	return t.HasCalendarWindows() || t.Kind().Fixed || slices.ContainsFunc(t.Meters(), followsClock)
+}
+
+// UnusedTimeZones returns the paths of the time_zone fields whose tier or key has neither a calendar window
+// nor a fixed one. The caller must not change the slice.
 func (p *Policy) UnusedTimeZones() []string { return p.unusedTimeZones }
 
 // HasSeveralTimeZones reports whether the calendar windows are in different time zones. Nobody can then

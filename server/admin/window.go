@@ -15,9 +15,10 @@ import (
 func windowProto(w limiter.WindowState) *adminv1.Window {
 	out := &adminv1.Window{Limit: w.Limit, PerMs: ceilMillis(w.Per), Used: uint64(w.Used), Remaining: w.Remaining, ResetAfterMs: ceilMillis(w.Reset)}
 	out.RefillUnits, out.RefillPerMs, out.Fixed = w.Kind.Refill.Units, ceilMillis(w.Kind.Refill.Per), w.Kind.Fixed
+	out.EndsOffset = w.EndAt.Offset
 	if w.IsCalendar() {
 		out.PerMs, out.Calendar = floorMillis(w.Per), health.Calendar(w.Window)
-		out.EndsUnix, out.EndsOffset = w.EndTime().Unix(), w.EndAt.Offset
+		out.EndsUnix = w.EndTime().Unix()
 	}
 	return out
 }

@@ -7,7 +7,7 @@ const longestWaitMs = 2 ** 32 - 1
 /** The exact end of a period. */
 export interface PeriodEnd {
   unix: number
-  /** Seconds ahead of UTC. It is undefined for a calendar window in UTC, and 0 for a fixed window. */
+  /** Seconds ahead of UTC. It is undefined for a calendar window in UTC. */
   offset?: number
 }
 

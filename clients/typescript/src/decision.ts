@@ -94,7 +94,7 @@ export class Decision {
   readonly resetMs: number
   /** If `resetMs` ends with a period of a calendar window or a fixed window: that time. */
   declare readonly resetAt?: Date
-  /** How many seconds the tier's time zone is ahead of UTC at `resetAt`. It is 0 for a fixed window, and absent for a calendar window in UTC. */
+  /** How many seconds the tier's time zone is ahead of UTC at `resetAt`. It is absent for a calendar window in UTC. */
   declare readonly resetOffset?: number
   /** How long until a denied request would pass, if no others come. Absent: no wait is known to help. It can be too long for `setTimeout`. */
   readonly retryAfterMs?: number

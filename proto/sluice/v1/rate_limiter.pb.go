@@ -578,7 +578,7 @@ type Decision struct {
 	EarlyRetryAfterMs *uint32 `protobuf:"varint,21,opt,name=early_retry_after_ms,json=earlyRetryAfterMs,proto3,oneof" json:"early_retry_after_ms,omitempty"`
 	// Set if `reset_unix` is exactly the end of a period of a fixed window, or of a calendar window in
 	// a tier with a `time_zone`. The value is how many seconds that zone is then ahead of UTC, such as
-	// -28800 for 00:00 -08:00. It is 0 for a fixed window.
+	// -28800 for 00:00 -08:00.
 	ResetOffset *int32 `protobuf:"zigzag32,22,opt,name=reset_offset,json=resetOffset,proto3,oneof" json:"reset_offset,omitempty"`
 	// True if only the request's `customers_only` denies it, and otherwise not set. The reason is then
 	// `REASON_KEY_UNKNOWN`. Such a denial appears in no metric or log.
@@ -1261,7 +1261,7 @@ type PeriodEnd struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The time in Unix seconds.
 	Unix int64 `protobuf:"varint,1,opt,name=unix,proto3" json:"unix,omitempty"`
-	// How many seconds the tier's time zone is then ahead of UTC. It is 0 for a fixed window.
+	// How many seconds the tier's time zone is then ahead of UTC.
 	Offset        int32 `protobuf:"zigzag32,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -124,8 +124,7 @@ class Decision:
     #: A shorter wait than `retry_after` that is worth trying, and the one that `headers` has. It is set if the long
     #: wait is due only to the estimates of open reservations, most of which come back soon.
     early_retry_after: float | None = None
-    #: How many seconds the tier's time zone is ahead of UTC at `reset_at`. It is 0 for a fixed window, and None for a
-    #: calendar window in UTC.
+    #: How many seconds the tier's time zone is ahead of UTC at `reset_at`. It is None for a calendar window in UTC.
     reset_offset: int | None = None
     #: Whether the key's tier is a dry run.
     shadow: bool = False

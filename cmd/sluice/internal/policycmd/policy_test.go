@@ -67,11 +67,15 @@ func TestPolicyCheckShowsKindsAndZones(t *testing.T) {
 tiers:
   shop: {windows: [{limit: 2, per: 1s, burst: 40}, {limit: 172840, per: calendar_day}]}
   sports: {windows: [{limit: 200, per: 15m, fixed: true}], time_zone: Asia/Tokyo}
+  news: {windows: [{limit: 200, per: 15m}], time_zone: Asia/Tokyo}
   video: {windows: [{limit: 10000, per: calendar_day}], time_zone: EST}
 `
 	_, out, _ := checkText(t, text)
-	clitest.WantAll(t, out, "2 per 1s (burst 40), 172840 per calendar_day", "200 per 15m (fixed)", "10000 per calendar_day (EST)",
-		"tiers.sports.time_zone: time_zone has no effect", "tier video: EST has no daylight saving time")
+	clitest.WantAll(t, out, "2 per 1s (burst 40), 172840 per calendar_day", "200 per 15m (fixed) (Asia/Tokyo)", "10000 per calendar_day (EST)",
+		"tiers.news.time_zone: time_zone has no effect", "tier video: EST has no daylight saving time")
+	if strings.Contains(out, "tiers.sports.time_zone") {
+		t.Errorf("the zone of a fixed window is called unused:\n%s", out)
+	}
 	if strings.Contains(out, "never denies") { // the bucket allows 40 more than its rate
 		t.Errorf("a window is called idle:\n%s", out)
 	}

@@ -188,7 +188,7 @@ func windowsText(t *limiter.Tier) string {
 // windowText returns w, which is a window of t.
 func windowText(t *limiter.Tier, w limiter.Window) string {
 	text := cli.MeterWindowText(t.MeterName(), w, t.KindOf(w))
-	if w.IsCalendar() && t.Zone() != nil {
+	if (w.IsCalendar() || t.Kind().Fixed) && t.Zone() != nil {
 		text += " (" + t.Zone().String() + ")"
 	}
 	return text
@@ -218,7 +218,7 @@ func printQuota(w io.Writer, t *limiter.Tier) {
 // timeZoneWarnings returns warnings about zones that have no effect, or probably not the intended one.
 func timeZoneWarnings(p *policy.Policy) []string {
 	all := fieldWarnings(p.UnusedTimeZones(),
-		"time_zone has no effect, because it applies only to calendar_day and calendar_month. Fixed windows always follow UTC")
+		"time_zone has no effect, because it applies only to calendar_day, calendar_month and fixed windows")
 	withDaylightSaving := map[string]string{"EST": "America/New_York", "MST": "America/Denver"}
 	for _, t := range p.Tiers() {
 		if other, ok := withDaylightSaving[timezone.Name(t.Zone())]; ok {

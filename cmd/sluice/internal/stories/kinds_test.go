@@ -88,6 +88,25 @@ func TestBoundariesAreTheSameOnEveryNode(t *testing.T) {
 	})
 }
 
+func TestFixedWindowFollowsTheTimeZone(t *testing.T) {
+	policy := strings.Replace(kindsPolicy, "per: 10m, fixed: true}]", "per: 1h, fixed: true}], time_zone: Asia/Kolkata", 1)
+	onSite(t, policy, kindsGateway, func(s *site) {
+		s.want(3, bearer("/", "sk_fixed"), passed)
+		for _, node := range s.nodes {
+			res, err := sluicev1.NewRateLimiterServiceClient(s.dialGRPC(node)).Check(context.Background(), &sluicev1.CheckRequest{Key: "sk_fixed"})
+			s.must(err)
+			d := res.GetDecision()
+			if end := time.Unix(d.GetResetUnix(), 0).UTC(); end.Format("15:04") != "00:30" || d.GetResetOffset() != 19800 || d.GetDeniedCalendar() != 0 {
+				s.t.Errorf("the decision: %v", d)
+			}
+			resp, err := adminv1.NewAdminServiceClient(s.dial(node.AdminAddr())).Inspect(context.Background(), &adminv1.InspectRequest{Key: "sk_fixed"})
+			if s.must(err); !strings.Contains(resp.GetVerdict().GetSentences()[0], "until 2000-01-01 06:00 +05:30") {
+				s.t.Errorf("the verdict is %q", resp.GetVerdict().GetSentences())
+			}
+		}
+	})
+}
+
 func TestMessagesOfEachKind(t *testing.T) {
 	onSite(t, kindsPolicy, kindsGateway, func(s *site) {
 		const rateLimit = "The organization of this API key has reached its rate limit. Please wait a moment and try again."

@@ -2087,7 +2087,7 @@ type Window struct {
 	Calendar string `protobuf:"bytes,6,opt,name=calendar,proto3" json:"calendar,omitempty"`
 	// When a calendar window resets, in Unix seconds. It is 0 for other windows.
 	EndsUnix int64 `protobuf:"varint,7,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
-	// How many seconds the tier's time zone is ahead of UTC at `ends_unix`.
+	// How many seconds the tier's time zone is ahead of UTC when a calendar window or a fixed window resets.
 	EndsOffset int32 `protobuf:"zigzag32,8,opt,name=ends_offset,json=endsOffset,proto3" json:"ends_offset,omitempty"`
 	// How many units a token bucket refills in `refill_per_ms`. It is 0 for other windows.
 	RefillUnits uint32 `protobuf:"varint,9,opt,name=refill_units,json=refillUnits,proto3" json:"refill_units,omitempty"`

@@ -116,8 +116,8 @@ func (f *Facts) windowCause(c count, meter string, w *adminv1.Window) *adminv1.C
 	switch kind := health.KindOf(w); {
 	case w.GetCalendar() != "":
 		until, cause.UntilOffset = time.Unix(w.GetEndsUnix(), 0), w.GetEndsOffset()
-	case kind.Fixed: // the holder has measured the wait a moment ago
-		cause.Kind, until = adminv1.CauseKind_CAUSE_KIND_FIXED_WINDOW, until.Round(health.Period(w.GetPerMs(), ""))
+	case kind.Fixed:
+		cause.Kind, until, cause.UntilOffset = adminv1.CauseKind_CAUSE_KIND_FIXED_WINDOW, f.periodEnd(w), w.GetEndsOffset()
 	case kind.IsBucket(): // one that is overdrawn takes longer than its period
 		cause.Kind, until = adminv1.CauseKind_CAUSE_KIND_TOKEN_BUCKET, f.Now.Add(time.Duration(w.GetResetAfterMs())*time.Millisecond)
 	}
@@ -125,6 +125,16 @@ func (f *Facts) windowCause(c count, meter string, w *adminv1.Window) *adminv1.C
 		cause.WaitMs, cause.UntilUnix = uint64((wait+time.Millisecond-1)/time.Millisecond), until.Add(time.Second-1).Unix()
 	}
 	return cause
+}
+
+// periodEnd returns when the period of a fixed window ends. The holder has measured the wait a moment ago,
+// so it is rounded to the largest step that divides both the period and the offset of every time zone.
+func (f *Facts) periodEnd(w *adminv1.Window) time.Time {
+	step := 15 * time.Minute
+	for rest := health.Period(w.GetPerMs(), ""); rest > 0; {
+		step, rest = rest, step%rest
+	}
+	return f.Now.Add(time.Duration(w.GetResetAfterMs()) * time.Millisecond).Round(step)
 }
 
 // hideLongWait mirrors the nodes, which give an unverified key 503 in place of a long or final denial.

@@ -332,7 +332,7 @@ components:
         meters: {type: object, additionalProperties: {$ref: "#/components/schemas/MeterState"}, description: "The state of each meter that the request named."}
         denied_by: {type: string, description: "Which limit denied a request that named meters. The value is a meter's name, or `requests` for the tier's request limit."}
         calendar_reset: {type: boolean, description: "True if reset_unix is the time at which a daily or monthly quota renews, at 00:00 UTC. For a tier with a time_zone, reset_offset is present instead."}
-        reset_offset: {type: integer, example: -28800, description: "Present if reset_unix is exactly the end of a period of a fixed window, or of a quota in a time zone. The value is how many seconds that zone is then ahead of UTC, or 0 for a fixed window."}
+        reset_offset: {type: integer, example: -28800, description: "Present if reset_unix is exactly the end of a period of a fixed window, or of a quota in a time zone. The value is how many seconds that zone is then ahead of UTC."}
         subject: {$ref: "#/components/schemas/Subject"}
         full_retry_after_ms: {type: integer, description: "Present if retry_after_ms is provisional, because the units in the way belong to a request that another node may still deny. The value is the wait if those units stay counted."}
         early_retry_after_ms: {type: integer, description: "A shorter wait than retry_after_ms that is worth trying. It is present if the long wait is due only to the estimates of open reservations, and Retry-After then has this wait."}
