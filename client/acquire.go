@@ -56,6 +56,9 @@ type AcquireRequest struct {
 	Quota string `json:",omitzero"`
 	// CustomersOnly as in CheckRequest.
 	CustomersOnly bool `json:",omitzero"`
+	// KeyOnly leaves out the organization of a key that also has limits of its own. It is for units that
+	// concern only this key, such as a penalty.
+	KeyOnly bool `json:",omitzero"`
 	// PairLease is for an organization's request in AcquireAll, after the first. It makes the Lease of the
 	// first request stand for both leases, so that its ID, Share and Detach pass the whole run on to a worker.
 	// Both are then settled with the same numbers, and the organization's Grant has no Lease. It has no
@@ -121,6 +124,7 @@ func (r *AcquireRequest) proto() *sluicev1.AcquireRequest {
 		Key: r.Key, Tier: tierText(r.Tier, r.Limits), RunId: runID, TaskId: r.TaskID, TtlMs: uint32(cmp.Or(r.TTL, DefaultTTL).Milliseconds()),
 		RequestCost: copyOf(r.RequestCost), Meters: r.Meters.proto(), WithoutSlot: r.WithoutSlot, Organization: r.Organization,
 		Quota: quotaProto(r.Quota), MinMeters: r.MinMeters.proto(), Estimates: r.estimatesProto(), CustomersOnly: r.CustomersOnly,
+		KeyOnly: r.KeyOnly,
 	}
 }
 

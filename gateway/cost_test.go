@@ -170,7 +170,7 @@ keys:
 		}, upstream: func(w http.ResponseWriter, _ *http.Request) { w.Header().Set(costHeader, "5") }})
 		left := func(key, tier string) uint32 {
 			t.Helper()
-			d, err := r.client.Check(t.Context(), client.CheckRequest{Key: key, Tier: tier, Cost: client.Cost(0)})
+			d, err := r.client.Check(t.Context(), client.CheckRequest{Key: key, Tier: tier, Cost: client.Cost(0), Explain: true})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -203,7 +203,10 @@ func TestAKeyAndItsOrganizationReserveByTheirOwnLimits(t *testing.T) {
 	})
 	runInBubble(t, "the key runs out", func(t *testing.T) {
 		r := modelRig(t, setup{upstream: stalling(textEvent)})
-		r.use(t, member, 980)
+		own := client.AcquireRequest{Key: member, Meters: client.Meter("tokens", 980), WithoutSlot: true, KeyOnly: true}
+		if g, err := r.client.Acquire(t.Context(), own); err != nil || g.Lease.Release(t.Context()) != nil {
+			t.Fatal(g, err)
+		}
 		r.open(t, member, chat)
 		r.wantTokens(t, member, "", 1000)
 		r.wantTokens(t, "acme", policy.OrganizationTier, 110)

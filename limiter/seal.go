@@ -1,8 +1,10 @@
 package limiter
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/base64"
 	"encoding/binary"
 	"hash"
@@ -63,6 +65,9 @@ const (
 	Owner     LeaseRole = iota // any release ends the lease
 	Twin                       // only a release with a cost or meters does
 	Bystander                  // no release does
+	// Member is Owner for a pair whose second lease has the run hash that [Hasher.RunOf] gives for the
+	// key of the first.
+	Member
 )
 
 const (
@@ -111,13 +116,17 @@ func (s *Sealer) encode(body []byte) string {
 
 // Pair returns one id for two leases of the same run, such as those of a key and of its organization.
 // It has a few more characters than LeaseIDLen, but no more than 128. Open returns the first lease,
-// and OpenSecond the other. If one of the ids is not from Seal, Pair returns first.
+// and OpenSecond the other. The second must have the run hash of the first, or that of a [Member].
+// If one of the ids is not from Seal, Pair returns first.
 func (s *Sealer) Pair(first, second string) string {
 	a, b := s.unseal(new(idBytes), first), s.unseal(new(idBytes), second)
 	if len(a) != leaseBody || len(b) != leaseBody {
 		return first
 	}
 	a[0] |= pairFlag
+	if !bytes.Equal(a[27:43], b[27:43]) {
+		a[0] |= byte(Member) << roleShift
+	}
 	a = append(append(a, b[1:19]...), b[43:]...)
 	return s.encode(a)
 }
@@ -147,6 +156,9 @@ func (s *Sealer) OpenSecond(id string) (ref LeaseRef, ok bool) {
 	b := s.unseal(new(idBytes), id)
 	if b == nil {
 		return LeaseRef{}, false
+	}
+	if RoleOf(id) == Member {
+		subtle.XORBytes(b[27:43], b[27:43], b[3:19])
 	}
 	copy(b[1:19], b[leaseBody:])
 	clear(b[19:27])

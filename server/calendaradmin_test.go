@@ -127,7 +127,7 @@ func TestEnvoyReportsCountInCalendarWindows(t *testing.T) {
 		c := newNodes(t)
 		with := func(c *server.Config) {
 			c.EnvoyRateLimit = true
-			c.Policy = parsed(t, "tiers: {plan: {windows: [{limit: 5000, per: 1s}, {limit: 1000, per: calendar_month}]}}\nenvoy: {api_key_budgets: true}\n")
+			c.Policy = parsed(t, "tiers: {plan: {windows: [{limit: 5000, per: 1s}, {limit: 1000, per: calendar_month}]}}\n")
 		}
 		a, b := c.launch("a", with), c.launch("b", with)
 		c.settle()

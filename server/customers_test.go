@@ -110,7 +110,7 @@ func TestLookedUpKeysBehaveLikeListedOnes(t *testing.T) {
 			{"tier: pro, organization: o", `{"tier": "pro", "organization": {"id": "p", "tier": "company"}}`},
 			{"tier: pro, organization: off", `{"tier": "pro", "organization": {"id": "q", "status": "suspended"}}`},
 		}
-		file := "require_known_keys: true\ncount_organizations: true\norganizations: {o: {tier: company}, 'off': {tier: company, status: suspended}}\nkeys:\n"
+		file := "require_known_keys: true\norganizations: {o: {tier: company}, 'off': {tier: company, status: suspended}}\nkeys:\n"
 		for i, twin := range twins {
 			file += fmt.Sprintf("  - {sha256: '%s', %s}\n", policy.HashKey(fmt.Sprint("listed", i)), twin.listed)
 		}
@@ -330,7 +330,7 @@ func TestAnOrganizationIsExactAtEveryProxy(t *testing.T) {
 		if got := c.ways[1].auth(keyRequest{key: "sk_rotated", cost: 1}); allowed.Load() != 8 || got != (answer{429, 8, 0}) {
 			t.Errorf("%d of 8 were allowed, and a new key gets %+v", allowed.Load(), got)
 		}
-		if own := c.ways[2].check(keyRequest{key: "sk_rotated"}); own.remaining != 6 {
+		if own := c.ways[2].check(keyRequest{key: "sk_rotated", also: true}); own.remaining != 6 {
 			t.Errorf("the denial took from the key: %+v", own)
 		}
 		if len(c.log.Lines("denied", "name=Acme")) == 0 || strings.Contains(c.log.String(), "sk_") {
@@ -346,7 +346,7 @@ func TestHeadersShowTheStrictestOfKeyAndOrganization(t *testing.T) {
 		c.app.Set("sk_b", inAcme)
 		for _, step := range [][3]string{
 			{"sk_a", "1;tokens=90", "200 6 5 100 10"}, {"sk_b", "1;tokens=10", "200 6 5 150 50"},
-			{"sk_b", "1;tokens=60", "429 8 6 150 50"}, {"sk_a", "4", "200 6 1  "}, {"sk_b", "1", "200 8 1  "}, {"sk_b", "7", "422 6 4  "},
+			{"sk_b", "1;tokens=60", "429 6 5 150 50"}, {"sk_a", "4", "200 6 1  "}, {"sk_b", "1", "200 8 1  "}, {"sk_b", "7", "422 6 4  "},
 		} {
 			code, h := c.ways[0].authorize(step[0], "", step[1])
 			got := fmt.Sprint(code, " ", h.Get("X-Ratelimit-Limit"), " ", h.Get("X-Ratelimit-Remaining"), " ",
@@ -356,20 +356,6 @@ func TestHeadersShowTheStrictestOfKeyAndOrganization(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestListedOrganizationsCountOnlyWithTheSetting(t *testing.T) {
-	for setting, want := range map[bool][2]int{false: {6, 1}, true: {2, 0}} {
-		inBubble(t, func(t *testing.T) {
-			c := newCustomers(t, 1, "", fmt.Sprintf("count_organizations: %t\norganizations: {o: {tier: free}}\nkeys: [{sha256: '%s', tier: pro, organization: o}]",
-				setting, policy.HashKey("listed")))
-			c.ways[0].auth(keyRequest{key: "listed", cost: 1})
-			limit := c.ways[0].extAuthz(keyRequest{key: "listed", cost: 1}).limit
-			if got := [2]int{int(limit), len(c.log.Lines("count_organizations"))}; got != want {
-				t.Errorf("with the setting %t, the limit and the number of warnings are %v, want %v", setting, got, want)
-			}
-		})
-	}
 }
 
 func TestOneLeaseIDStandsForKeyAndOrganization(t *testing.T) {
@@ -450,8 +436,11 @@ func TestCallersCanNameALookedUpOrganization(t *testing.T) {
 		if n, err := left(gateway, 2, checks...); n != 5 {
 			t.Errorf("from the gateway, at a node with an empty cache: %d left, %v", n, err)
 		}
-		if _, err := c.ways[0].rpc.Check(gateway, &sluicev1.CheckRequest{Key: "sk_a"}); err != nil || len(c.log.Lines("same policy file")) != 1 {
-			t.Errorf("no warning of a gateway that names no tier: %v", err)
+		if resp, err := c.ways[0].rpc.Check(gateway, &sluicev1.CheckRequest{Key: "sk_a"}); !resp.GetDecision().GetAllowed() {
+			t.Errorf("from a gateway that names no tier: %v, %v", resp, err)
+		}
+		if d := c.ways[0].decision(&sluicev1.CheckRequest{Key: "acme", Tier: policy.OrganizationTier, Cost: new(uint32(0))}); d.GetRemaining() != 4 {
+			t.Errorf("after a gateway that names no tier, the organization has %v", d)
 		}
 		if n, err := left(t.Context(), 1, checks...); n != 7 {
 			t.Errorf("from another caller that key must be an ordinary one: %d left, %v", n, err)

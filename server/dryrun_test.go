@@ -29,7 +29,6 @@ tiers:
   company:     {windows: [{limit: 15, per: calendar_month}], concurrent: 3, meters: {tokens: [{limit: 130, per: 1h}]}}
   company-dry: {windows: [{limit: 15, per: calendar_month}], concurrent: 3, meters: {tokens: [{limit: 130, per: 1h}]}, shadow: true}
 default_tier: key-dry
-count_organizations: true
 `
 
 // A dryRun is a cluster with dryRunTiers.

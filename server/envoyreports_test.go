@@ -36,7 +36,7 @@ func launchShop(t *testing.T, together string) (first, second, third *member) {
 	with := func(c *server.Config) {
 		c.EnvoyRateLimit, c.EnvoyConfig = true, path
 		c.Policy = parsed(t, "tiers: {free: {windows: [{limit: 1000, per: 1h}]}}\ndefault_tier: free\n"+
-			"envoy: {api_key_budgets: true, together: "+together+"}\n")
+			"envoy: {together: "+together+"}\n")
 	}
 	first, second, third = c.launch("first", with), c.launch("second", with), c.launch("third", with)
 	c.settle()

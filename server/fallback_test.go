@@ -23,7 +23,6 @@ tiers:
   pro: {windows: [{limit: 100, per: calendar_month}], concurrent: 2, meters: {tokens: [{limit: 500, per: calendar_month}]}}
   hourly: {windows: [{limit: 100, per: 1h}]}
 default_tier: free
-envoy: {api_key_budgets: true}
 key_lookup: {url: %q, prefixes: [sk_], ttl: 2s, max_stale: 4s, on_failure: default_tier}
 `
 

@@ -179,7 +179,7 @@ func TestListsNameLookedUpKeysWithoutTheApplication(t *testing.T) {
 				t.Errorf("top at node %d: %v, %v, want %s", i, got, err, want)
 			}
 			leases, err := admin.ListLeases(t.Context(), new(adminv1.ListLeasesRequest))
-			if len(leases.GetLeases()) != 1 || leases.GetLeases()[0].GetName() != "Acme CI" {
+			if l := leases.GetLeases(); len(l) != 2 || l[0].GetName() != "Acme CI" || l[1].GetName() != "Acme" {
 				t.Errorf("leases at node %d: %v, %v", i, leases, err)
 			}
 		}

@@ -312,27 +312,6 @@ func TestAnOrganizationIsCountedWhileAGatewayIsAheadOfTheNodes(t *testing.T) {
 	})
 }
 
-func TestANodeWarnsOnceOfAnOrganizationThatIsNotCounted(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := newCustomers(t, 1, "", "")
-		c.app.Set("sk_a", inAcme)
-		c.app.Set("sk_b", onlyInAcme)
-		w, warnings := c.ways[0], func() int { return len(c.log.Lines("but not the key's organization")) }
-		w.auth(keyRequest{key: "sk_a", cost: 1})
-		w.checkTogether(checkOf("sk_a", 1, 0), checkOf("acme", 1, 0))
-		w.check(keyRequest{key: "sk_a"})
-		w.check(keyRequest{key: "sk_b", cost: 1})
-		if warnings() != 0 {
-			t.Errorf("a warning although the organization was counted:\n%s", c.log.String())
-		}
-		w.check(keyRequest{key: "sk_a", cost: 1})
-		w.check(keyRequest{key: "sk_a", cost: 1})
-		if warnings() != 1 {
-			t.Errorf("%d warnings, want 1", warnings())
-		}
-	})
-}
-
 func TestAMeterThatOnlyTheOrganizationsLimitsDefineCanBeSettled(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCustomers(t, 1, "", "")

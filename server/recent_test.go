@@ -68,15 +68,6 @@ var mistakes = []mistake{
 	{diagnosis.CallsFailing, `"pro"`, mayAffect, checking(&sluicev1.CheckRequest{Key: "ip:192.0.2.1", Tier: "pro"})},
 	{diagnosis.CallsFailing, `per-request limits`, mayAffect, checking(&sluicev1.CheckRequest{Key: "k", Tier: "=5/1m"})},
 	{diagnosis.CallsFailing, `does not define`, mayAffect, checking(&sluicev1.CheckRequest{Key: "k", Meters: map[string]uint32{"pages": 1}})},
-	{diagnosis.OrganizationUncounted, "but not the key's organization", unaffected, checking(&sluicev1.CheckRequest{Key: "listed"})},
-	{diagnosis.OrganizationUncounted, "set count_organizations", unaffected, authorizing("", "listed")},
-	{diagnosis.UsageUncounted, "gateway is not looking up keys", mayAffect, checking(&sluicev1.CheckRequest{Key: "sk_a"}, gatewayv1.LookedUp, "1")},
-	{diagnosis.UsageUncounted, "api_key_budgets", mayAffect, func(m *member) {
-		for range 3 {
-			m.passes(m.t, "keys", "api_key", []string{"k"}, 1)
-			m.passes(m.t, "keys", "api_key", []string{"k"}, 5000)
-		}
-	}},
 	{diagnosis.CallerMistake, "query string", unaffected, authorizing("?colour=red", "k")},
 	{diagnosis.CallerMistake, "shortened to 30 days", unaffected, func(m *member) {
 		_, _ = ratelimitv3.NewRateLimitServiceClient(m.conn).ShouldRateLimit(m.t.Context(), &ratelimitv3.RateLimitRequest{

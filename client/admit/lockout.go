@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -149,12 +148,10 @@ func (l Lockout) strike(
 		runs[0].RunID = fmt.Sprintf("lockout after the %s limit", cmp.Or(d.DeniedBy, contract.Requests))
 		runs[0].TTL = strikeTTL(d.RetryAfter)
 	}
-	// Nodes warn about a call that counts a key without its organization, and need the key to find the plan
-	// of a looked-up organization. The other of the two takes nothing.
-	switch organization := slices.IndexFunc(checks, isOrganization); {
-	case key == 0 && organization > 0:
-		runs = append(runs, l.reservation(checks[organization], 0))
-	case key > 0 && key == organization:
+	// A key that exceeds its own limit must not lock out the other keys of its organization.
+	runs[0].KeyOnly = d.Subject != contract.OrganizationSubject
+	if key > 0 && isOrganization(checks[key]) {
+		// Nodes need the key to find the plan of a looked-up organization. It takes nothing.
 		runs = append(runs, l.reservation(checks[0], 0))
 	}
 	all, err := acquireRuns(ctx, limiter, runs)

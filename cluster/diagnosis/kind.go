@@ -87,8 +87,8 @@ const (
 
 	// Conditions that show only in events. Those that a Recent keeps must also be in recentKinds.
 	CallsFailing          Kind = "calls_failing"          // Note: Calls name a tier, a meter or limits that the policy doesn't have or allow. See docs/troubleshooting.md#policy-errors.
-	UsageUncounted        Kind = "usage_uncounted"        // Note: A gateway's or Envoy's requests are not fully counted.
-	OrganizationUncounted Kind = "organization_uncounted" // Note: Keys are counted without their organizations, which may be on purpose.
+	UsageUncounted        Kind = "usage_uncounted"        // Note: A node of an earlier release doesn't fully count a gateway's or Envoy's requests.
+	OrganizationUncounted Kind = "organization_uncounted" // Note: A node of an earlier release counts keys without their organizations.
 	CallerMistake         Kind = "caller_mistake"         // Note: A part of a caller's requests is ignored or adjusted.
 	InternalError         Kind = "internal_error"         // Note: Calls hit a bug in Sluice.
 	NodeRejected          Kind = "node_rejected"          // Note: This node rejected a connection from another node.

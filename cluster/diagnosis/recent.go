@@ -11,7 +11,7 @@ const RecentFor = 2 * time.Minute
 
 // recentKinds are the kinds that a Recent keeps, in the order of its notes.
 var recentKinds = [...]Kind{
-	CallsFailing, UsageUncounted, OrganizationUncounted, CallerMistake, InternalError, NodeRejected, NodePaused, TracesDropped,
+	CallsFailing, CallerMistake, InternalError, NodeRejected, NodePaused, TracesDropped,
 }
 
 // A Recent has the status notes about conditions that show only in events, such as calls that name a

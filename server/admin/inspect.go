@@ -135,16 +135,15 @@ func (in *inspection) describe(ctx context.Context) {
 
 // facts returns what the verdict is based on. in.resp must be complete.
 func (in *inspection) facts(now time.Time) *verdict.Facts {
-	p, resolved := in.names.policy, in.standing
+	resolved := in.standing
 	o := resolved.Organization
 	return &verdict.Facts{
 		InspectResponse: in.resp, Now: now, Notes: append(in.notes, in.caveats()...),
-		StatusIsOrganizations:   o != nil && o.Status != policy.Active && o.Status == resolved.Status,
-		StatusUnrecognized:      resolved.Status == policy.Unrecognized,
-		Unverified:              resolved.unverified,
-		Unlisted:                in.subject.unlisted,
-		HasFallback:             in.names.hasFallback(),
-		ProxiesSkipOrganization: o != nil && resolved.Known && !resolved.OrganizationOnly && !p.CountsOrganizations(),
+		StatusIsOrganizations: o != nil && o.Status != policy.Active && o.Status == resolved.Status,
+		StatusUnrecognized:    resolved.Status == policy.Unrecognized,
+		Unverified:            resolved.unverified,
+		Unlisted:              in.subject.unlisted,
+		HasFallback:           in.names.hasFallback(),
 	}
 }
 

@@ -304,7 +304,8 @@ type CheckRequest struct {
 	// If the request has `meters`, a cost of 0 skips the tier's request limits instead, so that only
 	// the meters can deny the request.
 	Cost *uint32 `protobuf:"varint,3,opt,name=cost,proto3,oneof" json:"cost,omitempty"`
-	// Set this to get the state of every window in `Decision.windows`.
+	// Set this to get the state of every window in `Decision.windows`. If the check counts nothing, it
+	// only reads the key's usage, and leaves out the organization of a key with limits of its own.
 	Explain bool `protobuf:"varint,4,opt,name=explain,proto3" json:"explain,omitempty"`
 	// Optional. An ID for this check in the node's log, like the metadata `x-request-id`. It must be
 	// 1 to 128 characters from `[A-Za-z0-9._-]`, or it is ignored. Use it in `CheckBatch`,
@@ -2048,6 +2049,10 @@ type AcquireRequest struct {
 	Estimates *MeterNames `protobuf:"bytes,14,opt,name=estimates,proto3,oneof" json:"estimates,omitempty"`
 	// Only for `sluice gateway`. See `CheckRequest.customers_only`.
 	CustomersOnly bool `protobuf:"varint,15,opt,name=customers_only,json=customersOnly,proto3" json:"customers_only,omitempty"`
+	// Set this to leave out the organization of a key that also has limits of its own. Use it for
+	// units that concern only this key, such as a penalty that must not lock out the organization's
+	// other keys. It has no effect on other keys.
+	KeyOnly       bool `protobuf:"varint,16,opt,name=key_only,json=keyOnly,proto3" json:"key_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2187,6 +2192,13 @@ func (x *AcquireRequest) GetCustomersOnly() bool {
 	return false
 }
 
+func (x *AcquireRequest) GetKeyOnly() bool {
+	if x != nil {
+		return x.KeyOnly
+	}
+	return false
+}
+
 // The result of one acquisition. It is the response of `Acquire`, and an item in the response of
 // `AcquireAll`.
 type AcquireResponse struct {
@@ -2200,7 +2212,7 @@ type AcquireResponse struct {
 	// if the lease was denied.
 	ExpiresInMs uint32 `protobuf:"varint,3,opt,name=expires_in_ms,json=expiresInMs,proto3" json:"expires_in_ms,omitempty"`
 	// How many runs the key has now, from 0 to 100,000. The number includes this run if it was
-	// granted.
+	// granted. If the key's organization has fewer free slots, this and `limit` are the organization's.
 	InUse uint32 `protobuf:"varint,4,opt,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`
 	// How many concurrent runs the tier allows, up to 100,000. It is 0 if the tier allows none, or has
 	// no concurrency limit. Only in the first case is a run denied without `retry_after_ms`.
@@ -2760,10 +2772,10 @@ func (x *ReleaseResponse) GetMetersSettled() bool {
 
 // The request of `CheckAll`.
 //
-// A key that has no limits of its own is counted for its organization. If the call has several such
-// keys of one organization, their costs are added up. If the call also names that organization, the
-// organization is charged once, with the larger of its own cost and that sum. All these checks get
-// the same decision.
+// Each key counts for its organization. If the call has several keys of one organization, their costs
+// and meters are added up. If the call also names that organization, the organization is charged once,
+// with the larger of its own amounts and those sums. The decision of a key with limits of its own then
+// has only these limits. Keys without limits of their own get the organization's decision.
 type CheckAllRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// From 1 to 8 checks, each for a different key.
@@ -2879,9 +2891,10 @@ func (x *CheckAllResponse) GetRetryAfterMs() uint32 {
 
 // The request of `AcquireAll`.
 //
-// Each key that has no limits of its own gets a lease that counts for its organization. If the call
-// also names that organization, the organization's run shares the lease of the first such key.
-// Release both lease IDs as usual. The shared lease is settled only once.
+// Each key gets a lease that also counts for its organization. If the call names that organization,
+// its run stands for the keys that have limits of their own, and takes at least the sum of their costs
+// and meters. It also shares the lease of the first key without limits of its own. Release all lease
+// IDs as usual. A shared lease is settled only once.
 type AcquireAllRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// From 1 to 8 runs, each for a different key. Each run has its own `run_id`, `ttl_ms` and
@@ -3164,7 +3177,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\vacquire_all\x18\x06 \x01(\v2\x1d.sluice.v1.AcquireAllResponseH\x00R\n" +
 	"acquireAll\x126\n" +
 	"\arelease\x18\a \x01(\v2\x1a.sluice.v1.ReleaseResponseH\x00R\areleaseB\b\n" +
-	"\x06result\"\xa5\x06\n" +
+	"\x06result\"\xc0\x06\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -3182,7 +3195,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\n" +
 	"min_meters\x18\r \x03(\v2(.sluice.v1.AcquireRequest.MinMetersEntryR\tminMeters\x128\n" +
 	"\testimates\x18\x0e \x01(\v2\x15.sluice.v1.MeterNamesH\x01R\testimates\x88\x01\x01\x12%\n" +
-	"\x0ecustomers_only\x18\x0f \x01(\bR\rcustomersOnly\x1a9\n" +
+	"\x0ecustomers_only\x18\x0f \x01(\bR\rcustomersOnly\x12\x19\n" +
+	"\bkey_only\x18\x10 \x01(\bR\akeyOnly\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +

@@ -40,6 +40,9 @@ const (
 // reservations. Any node accepts calls for any key. docs/counting.md explains how requests are
 // counted.
 //
+// A key that has both its own limits and an organization counts for both in every call, or for
+// neither. Its result has the stricter numbers of the two, and its lease ID stands for both.
+//
 // A denial is a normal response with the status `OK`. A call fails only if the node couldn't make a
 // decision.
 //
@@ -251,6 +254,9 @@ func (c *rateLimiterServiceClient) AcquireAll(ctx context.Context, in *AcquireAl
 // Decides whether requests are allowed, and hands out leases for concurrency limits and
 // reservations. Any node accepts calls for any key. docs/counting.md explains how requests are
 // counted.
+//
+// A key that has both its own limits and an organization counts for both in every call, or for
+// neither. Its result has the stricter numbers of the two, and its lease ID stands for both.
 //
 // A denial is a normal response with the status `OK`. A call fails only if the node couldn't make a
 // decision.

@@ -11,8 +11,8 @@ import (
 // abandonTime is how long a node tries to free a slot: longer than another node needs to take a partition over.
 const abandonTime = 3 * time.Second
 
-// Abandon ends the lease that WithOrganization granted for a run, or may have granted, if the proxy
-// that asked can't learn of it. It gives back the run's meters, which nobody could settle. The cost
+// Abandon ends the lease that a proxy's run has got, or may have got, if the
+// proxy can't learn of it. It gives back the run's meters, which nobody could settle. The cost
 // stays counted, because the proxy may have let the request pass. leaseID is "" if it is not known.
 //
 // Abandon works in the background, also after ctx has ended. If it fails, the lease expires.
@@ -39,7 +39,8 @@ func (s *Service) Abandon(ctx context.Context, requestID string, run Item, lease
 func (s *Service) join(ctx context.Context, requestID string, run Item) (_ Result, err error) {
 	c := s.Begin(ctx, metrics.Acquire, requestID)
 	defer c.End(&err)
-	return c.WithOrganization(run)
+	c.ForProxy()
+	return c.One(run)
 }
 
 func (s *Service) release(ctx context.Context, requestID, leaseID string, used limiter.Meters) (err error) {

@@ -25,7 +25,7 @@ import (
 )
 
 // newService returns a Service whose clock says *now. change may be nil.
-func newService(t *testing.T, now *limiter.Instant, change func(*Config)) *Service {
+func newService(t testing.TB, now *limiter.Instant, change func(*Config)) *Service {
 	t.Helper()
 	const partitions = 7
 	table, err := limiter.NewTable(limiter.Config{Partitions: partitions, MaxKeys: 100})

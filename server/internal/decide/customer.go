@@ -202,7 +202,7 @@ func withoutOrganization(keys []resolved) *account.Plan {
 // chooseCount is the part of use for an active plan that has more than the key's own count.
 //
 // This is where a key without limits of its own becomes its organization, and is an ordinary item for a
-// single count from then on. For a key with both, it is left to the caller to count the organization too.
+// single count from then on. A key with both gets a companion: see organization.go.
 func (r *resolver) chooseCount(it *resolved) {
 	switch id := it.plan.Organization.Name; it.plan.Counts {
 	case account.SharedCount:
@@ -211,7 +211,7 @@ func (r *resolver) chooseCount(it *resolved) {
 	case account.OrganizationCount:
 		_, it.listedOrganization = r.rules.policy.Organization(id)
 	case account.BothCounts:
-		it.skipsOrganization = true
+		it.addsOrganization = !it.keyOnly
 	case account.FallbackCount:
 		it.key = it.unfinished.fallback
 	}
@@ -224,11 +224,16 @@ func (it *resolved) isMember() bool {
 
 // namesOrganization reports whether the item names an active organization, rather than one of its keys.
 func (it *resolved) namesOrganization() bool {
-	return it.plan.Counts == account.OrganizationCount && it.refused == limiter.ReasonNone
+	return it.plan.Counts == account.OrganizationCount && it.refused == limiter.ReasonNone && !it.isCompanion
 }
 
 // countsForOrganization reports whether it.key is an organization's.
-func (it *resolved) countsForOrganization() bool { return it.isMember() || it.namesOrganization() }
+func (it *resolved) countsForOrganization() bool {
+	return it.isMember() || it.plan.Counts == account.OrganizationCount && it.refused == limiter.ReasonNone
+}
+
+// addsUp reports whether the item takes one key's units from its organization.
+func (it *resolved) addsUp() bool { return it.countsForOrganization() && !it.namesOrganization() }
 
 // hashOfCount returns the SHA-256 by which operators' tools find the name of it.key. A looked-up
 // organization is found by that of one of its keys.

@@ -106,7 +106,9 @@ func (c *Call) FinishEach(results []Result) error {
 	if c.resolver.hasUnfinished {
 		c.finishDeferred(results)
 	}
-	c.ask(results, false)
+	if len(c.deferred) > 0 {
+		c.askEach(results)
+	}
 	return nil
 }
 
@@ -144,6 +146,12 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 		it.refuse(r)
 	case c.pooled != nil && c.pooled.undecided.Has(it.key.Partition):
 		c.deferItem(it, item)
+		return
+	case c.resolver.hasCompanions(it):
+		if !c.decideCompoundHere(it, item, r, now, wall) {
+			c.deferItem(it, item)
+			c.pooled.undecided.Add(it.key.Partition)
+		}
 		return
 	case it.fingerprint.isSet() && len(it.meters) == 0 && !it.explain && it.sponsor == 0:
 		r.Decision = c.service.Cluster.CheckIdempotent(it.key, it.tier, it.cost, it.checkID(), now)
@@ -202,10 +210,7 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 	}
 	wall := c.service.Now()
 	var rejection error // the same for all checks of a batch that are rejected
-	late := admission.Admitted
-	if c.list != "" && slices.ContainsFunc(answers, func(a peer.Answer) bool { return a.Undecided }) && c.service.WhyUndecided() == "" {
-		late = c.whyLate()
-	}
+	late := c.whyUndecidedInBatch(answers)
 	for i := range answers {
 		d, a := &c.deferred[i], &answers[i]
 		r, item := &results[d.place], &Item{RequestID: d.requestID}
@@ -217,12 +222,8 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 				rejection = withRetryDelay(c.reject(cause))
 			}
 			*r = Result{Err: rejection}
-		case a.Undecided || a.Unknown || a.Err != nil:
-			*r = Result{Err: c.errorOf(a, d.place)}
-		case d.lease != nil:
-			*r = c.leaseResult(&d.resolved, a)
 		default:
-			*r = Result{Decision: a.Decision, Windows: a.Windows, Meters: a.Meters}
+			*r = c.resultOf(&d.resolved, a)
 		}
 		switch {
 		case together, d.second:
@@ -233,6 +234,27 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 		}
 	}
 	return forwarded
+}
+
+// whyUndecidedInBatch returns the cause of rejection for a batch's undecided answers, or Admitted if
+// they are no rejections.
+func (c *Call) whyUndecidedInBatch(answers []peer.Answer) admission.Outcome {
+	isUndecided := func(a peer.Answer) bool { return a.Undecided }
+	if c.list != "" && slices.ContainsFunc(answers, isUndecided) && c.service.WhyUndecided() == "" {
+		return c.whyLate()
+	}
+	return admission.Admitted
+}
+
+// resultOf returns the cluster's answer for an item as a result that is not recorded yet.
+func (c *Call) resultOf(it *resolved, a *peer.Answer) Result {
+	switch {
+	case a.Undecided || a.Unknown || a.Err != nil:
+		return Result{Err: c.errorOf(a, it.origin)}
+	case it.lease != nil:
+		return c.leaseResult(it, a)
+	}
+	return Result{Decision: a.Decision, Windows: a.Windows, Meters: a.Meters}
 }
 
 // decidedBy says when an item was decided, and by whom.
@@ -256,8 +278,8 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	} else if r.Lease != nil && r.Lease.Granted {
 		r.Lease.Reason = limiter.ReasonNone // the holder's policy may have the tier as a shadow already
 	}
-	if it.plan.Counts != account.OwnCount {
-		c.resolver.amend(it, r, !by.overruled && !c.followUp)
+	if it.plan.Counts == account.FallbackCount {
+		c.resolver.amendFallback(it, r)
 	}
 	if by.other && c.reportsRoutes && it.refused == limiter.ReasonNone {
 		r.HasRoute, r.Route = true, it.key.Partition

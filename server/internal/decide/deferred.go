@@ -16,7 +16,6 @@ import (
 type deferred struct {
 	resolved
 	requestID string // the item's own, as it may be logged; "" if it has none
-	peek      bool   // it is decided together with a key that the policy refuses, and takes nothing
 	second    bool   // it is about the organization's part of a paired lease, and no item of the call
 }
 
@@ -26,6 +25,8 @@ type deferredList struct {
 	// undecided has the partitions for which this node could not decide a check. It may get a permit
 	// at any moment, so later checks are deferred too, to keep those of a key in order.
 	undecided bitset.Set[limiter.PartitionID]
+	// companions has the partitions of the companions that this node has decided, for Call.confirm.
+	companions bitset.Set[limiter.PartitionID]
 }
 
 var deferredLists = sync.Pool{New: func() any { return new(deferredList) }}
@@ -42,18 +43,29 @@ func (c *Call) deferItem(it *resolved, item *Item) {
 
 // addDeferred appends an item to c.deferred. The result is valid until the next one is added.
 func (c *Call) addDeferred(it *resolved) *deferred {
-	if c.pooled == nil {
-		c.pooled = deferredLists.Get().(*deferredList)
-	}
+	c.usePool()
 	c.pooled.items = append(c.pooled.items[:len(c.deferred)], deferred{resolved: *it})
 	c.deferred = c.pooled.items
 	return &c.deferred[len(c.deferred)-1]
 }
 
+func (c *Call) usePool() {
+	if c.pooled == nil {
+		c.pooled = deferredLists.Get().(*deferredList)
+	}
+}
+
+func (c *Call) noteCompanionPartitions(companions []resolved) {
+	c.usePool()
+	for i := range companions {
+		c.pooled.companions.Add(companions[i].key.Partition)
+	}
+}
+
 func (c *Call) releaseDeferred() {
 	if list := c.pooled; list != nil && cap(list.items) <= maxPooledItems {
 		clear(list.items)
-		list.items, list.undecided = list.items[:0], list.undecided[:0]
+		list.items, list.undecided, list.companions = list.items[:0], list.undecided[:0], list.companions[:0]
 		deferredLists.Put(list)
 	}
 	c.pooled, c.deferred = nil, nil
@@ -83,29 +95,38 @@ func (c *Call) finishDeferred(results []Result) {
 // deferredCalls returns what the cluster is asked for the deferred items, in their order. It sends nothing.
 func (c *Call) deferredCalls(flow any) []*peer.Call {
 	calls := make([]*peer.Call, len(c.deferred))
-	deadline, trace := c.Deadline(), c.trace()
 	var checks []peer.Call
 	for i := range c.deferred {
 		d := &c.deferred[i]
-		call := d.lease
-		if call == nil {
+		var room *peer.Call
+		if d.lease == nil {
 			if checks == nil {
 				checks = make([]peer.Call, len(c.deferred))
 			}
-			call = &checks[i]
-			call.Kind, call.Key, call.Tier, call.Of, call.Cost, call.Explain = peer.Check, d.key, d.tier.Ref(), d.tier, uint32(d.cost), d.explain
-			call.CheckID = d.checkID()
-		} else if call.Kind == peer.Acquire {
-			d.bind(call, &c.service.Hasher)
-			call.RequestID = strings.Clone(c.RequestID()) // the lease outlives the request's headers
+			room = &checks[i]
 		}
-		call.Deadline, call.Trace, call.Peek, call.Flow = deadline, trace, d.peek, flow
-		call.ExpectsReport, call.MayBeReport = d.expectsReport, d.ofRule && d.cost > 1
-		call.IsOrganization, call.Sponsor = d.countsForOrganization(), d.sponsor
-		call.Meters = slices.Clone(d.meters) // the call may wait to be sent after the item's memory is used again
-		calls[i] = call
+		calls[i] = c.callOf(&d.resolved, room)
+		calls[i].Flow = flow
 	}
 	return calls
+}
+
+// callOf returns what the cluster is asked for an item. A check uses the memory of room.
+func (c *Call) callOf(it *resolved, room *peer.Call) *peer.Call {
+	call := it.lease
+	if call == nil {
+		call = room
+		call.Kind, call.Key, call.Tier, call.Of = peer.Check, it.key, it.tier.Ref(), it.tier
+		call.Cost, call.Explain, call.CheckID = uint32(it.cost), it.explain, it.checkID()
+	} else if call.Kind == peer.Acquire {
+		it.bind(call, &c.service.Hasher)
+		call.RequestID = strings.Clone(c.RequestID()) // the lease outlives the request's headers
+	}
+	call.Deadline, call.Trace, call.Peek = c.Deadline(), c.trace(), it.peek
+	call.ExpectsReport, call.MayBeReport = it.expectsReport, it.ofRule && it.cost > 1
+	call.IsOrganization, call.Sponsor = it.countsForOrganization(), it.sponsor
+	call.Meters = slices.Clone(it.meters) // the call may wait to be sent after the item's memory is used again
+	return call
 }
 
 // flow returns the peer.Call.Flow of the deferred items. All batches of a gRPC connection share one.

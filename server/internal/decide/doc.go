@@ -24,7 +24,8 @@
 // That is all there is to a plain check. For other customers, the resolver leaves resolve.go for customer.go, and
 // package account works out the plan. lookup.go waits for the application, fallback.go serves keys that it can't
 // verify, and rejoin.go finds leases from before a change of plan. status.go lets the application block keys
-// whose limits come from elsewhere. organization.go counts a key together with its organization.
+// whose limits come from elsewhere. organization.go and compound.go count a key together with its
+// organization.
 //
 // A denial is a result. Errors are those of package rpcerror, and name fields as the messages of sluice.v1 do.
 package decide

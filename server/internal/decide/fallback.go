@@ -35,16 +35,9 @@ func (r *resolver) fallBackIfUnverified(it *resolved) {
 	}
 }
 
-// amend completes the result of an item that has more than its key's own count. counted says that the
-// result stands for a caller's request.
-func (r *resolver) amend(it *resolved, result *Result, counted bool) {
+// amendFallback completes the result of an item that has used the fallback count.
+func (r *resolver) amendFallback(it *resolved, result *Result) {
 	passes, why, wait := result.Verdict()
-	if it.skipsOrganization && passes && counted {
-		r.warnOfSkippedOrganization(it)
-	}
-	if it.plan.Counts != account.FallbackCount {
-		return
-	}
 	switch {
 	case passes && it.lease != nil:
 		r.service.fallbackRuns.add(it)

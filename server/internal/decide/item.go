@@ -37,6 +37,8 @@ type Item struct {
 	// CustomersOnly asks not to count a key that is no customer's: see [Result.NotACustomer]. Only a
 	// gateway may set it.
 	CustomersOnly bool
+	// KeyOnly leaves out the organization of a key that also has limits of its own.
+	KeyOnly bool
 	// Meters has the Name and the Cost of each meter that the item takes, each name once. The call uses this memory for Result.Meters. A
 	// port may leave out all beyond contract.MaxMeters but one.
 	Meters limiter.Meters

@@ -59,9 +59,12 @@ func (r *resolver) resolveRun(it *resolved, item *Item) (err error) {
 // bind gives an acquisition the item's count and tier.
 func (it *resolved) bind(lease *peer.Call, hasher *limiter.Hasher) {
 	lease.Key, lease.Of, lease.Tier, lease.AnyTier = it.key, it.tier, it.tier.Ref(), it.plan.Source != account.Caller
-	if it.isMember() { // two keys of an organization may use the same run ID
+	switch { // two keys of an organization may use the same run ID
+	case it.isMember():
 		lease.Run = hasher.RunOf(it.named, lease.RunID)
-	} else {
+	case it.runOwner != limiter.Key{}:
+		lease.Run = hasher.RunOf(it.runOwner, lease.RunID)
+	default:
 		lease.Run = hasher.Run(lease.RunID)
 	}
 }

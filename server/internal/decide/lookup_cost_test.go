@@ -27,7 +27,6 @@ func newServiceWithListedKeys(t *testing.T, app *lookuptest.App) *Service {
 	p, err := policy.Parse(fmt.Appendf(nil, `
 tiers:
   pro: {windows: [{limit: 100000, per: 1m}]}
-count_organizations: true
 organizations: {acme: {tier: pro}}
 keys:
   - {sha256: %x, tier: pro}
@@ -51,28 +50,20 @@ func TestCachedKeyAllocatesNoMoreThanListedKey(t *testing.T) {
 		app.Set("cached", `{"tier": "pro", "name": "Ann"}`)
 		app.Set("cached-member", `{"tier": "pro", "name": "Bob", "organization": {"id": "org_17", "tier": "pro"}}`)
 		s := newServiceWithListedKeys(t, app)
-		allocations := func(key string, withOrganization bool) float64 {
+		allocations := func(key string) float64 {
 			return testing.AllocsPerRun(100, func() { // its first run, which looks the key up, isn't counted
-				var result Result
-				var err error
 				c := s.Begin(t.Context(), metrics.Check, "")
-				if withOrganization {
-					result, err = c.WithOrganization(Item{Key: key})
-				} else {
-					result, err = c.One(Item{Key: key})
-				}
+				result, err := c.One(Item{Key: key})
 				if c.End(&err); err != nil || result.Reason != limiter.ReasonNone {
 					t.Fatalf("%s: %v, %v", key, result.Reason, err)
 				}
 			})
 		}
 		for _, suffix := range []string{"", "-member"} {
-			for method, withOrganization := range map[string]bool{"One": false, "WithOrganization": true} {
-				listed, cached := allocations("listed"+suffix, withOrganization), allocations("cached"+suffix, withOrganization)
-				t.Logf("%s: %v allocations for listed%s, %v for cached%[3]s", method, listed, suffix, cached)
-				if cached > listed {
-					t.Errorf("%s allocates more for cached%s", method, suffix)
-				}
+			listed, cached := allocations("listed"+suffix), allocations("cached"+suffix)
+			t.Logf("%v allocations for listed%s, %v for cached%[2]s", listed, suffix, cached)
+			if cached > listed {
+				t.Errorf("cached%s allocates more", suffix)
 			}
 		}
 	})

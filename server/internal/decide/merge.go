@@ -9,12 +9,12 @@ import (
 	"github.com/overten/sluice/proto/rpcerror"
 )
 
-// Several items of one call have the same count if they name keys that have no limits of their own:
+// Several items of one call have the same count if they belong to one organization:
 //
-//   - Two such keys of one organization add up. Their checks are merged into one. Their runs each
-//     need a lease: see rounds.go.
-//   - Such a key and its organization are the same request, which is charged once. Their items are
-//     merged, and the larger amounts count.
+//   - Two keys add up, as members or through their companions. Their checks are merged into one. Their
+//     runs each need a lease: see rounds.go.
+//   - A key without limits of its own and its organization are the same request, which is charged once.
+//     Their items are merged, and the larger amounts count.
 
 // A merger says that the item at one place of a call gets the result of another.
 type merger struct {
@@ -25,19 +25,19 @@ type merger struct {
 // merge merges the items that share a count. It returns those that are left to decide, and how
 // the others get their results. It doesn't change all.
 func (r *resolver) merge(all []resolved) (_ []resolved, mergers []merger, err error) {
-	if !slices.ContainsFunc(all, func(it resolved) bool { return it.isMember() }) {
+	if !slices.ContainsFunc(all, func(it resolved) bool { return it.addsUp() }) {
 		return all, nil, nil
 	}
 	var rest, organizations []resolved
 	mergeInto := func(key, it *resolved) {
 		mergers = append(mergers, mergeItems(key, it))
-		err = cmp.Or(err, checkMerged(key, r.field(key.place)))
+		err = cmp.Or(err, checkMerged(key, r.field(key.origin)))
 	}
 	for _, it := range all {
 		switch key := keyWithCount(rest, it.key); {
 		case it.namesOrganization():
 			organizations = append(organizations, it) // they are compared with the sum of their keys
-		case key != nil && it.isMember() && it.lease == nil:
+		case key != nil && it.addsUp() && it.lease == nil:
 			mergeInto(key, &it)
 		default:
 			rest = append(rest, it)
@@ -53,10 +53,10 @@ func (r *resolver) merge(all []resolved) (_ []resolved, mergers []merger, err er
 	return rest, mergers, err
 }
 
-// keyWithCount returns the first item whose key has only the limits of this organization, or nil.
+// keyWithCount returns the first item that takes a key's units from this organization, or nil.
 func keyWithCount(all []resolved, organization limiter.Key) *resolved {
 	for i := range all {
-		if all[i].isMember() && all[i].key == organization {
+		if all[i].addsUp() && all[i].key == organization {
 			return &all[i]
 		}
 	}
@@ -65,8 +65,8 @@ func keyWithCount(all []resolved, organization limiter.Key) *resolved {
 
 // mergeItems makes key stand for itself and for other, which is another key or their organization.
 func mergeItems(key, other *resolved) merger {
-	combine := func(a, b limiter.Cost) limiter.Cost { return max(a, b) }
-	if other.isMember() {
+	combine := largerCost
+	if other.addsUp() {
 		combine = addCosts
 	}
 	role := limiter.Twin
@@ -89,6 +89,8 @@ func mergeItems(key, other *resolved) merger {
 // addCosts returns the sum of two costs. One above limiter.MaxCost stays above it, and doesn't overflow.
 func addCosts(a, b limiter.Cost) limiter.Cost { return min(a+b, limiter.MaxCost+1) }
 
+func largerCost(a, b limiter.Cost) limiter.Cost { return max(a, b) }
+
 func haveOneCost(a, b *resolved) bool { return a.cost == b.cost && a.lease.HasCost == b.lease.HasCost }
 
 func asksForMore(a, b *resolved) bool {
@@ -102,7 +104,7 @@ func asksForMore(a, b *resolved) bool {
 func mergeMeters(a, b limiter.Meters, combine func(a, b limiter.Cost) limiter.Cost) limiter.Meters {
 	all := slices.Clone(a)
 	for _, m := range b {
-		i, found := slices.BinarySearchFunc(all, m.Name, func(m limiter.Meter, name string) int { return strings.Compare(m.Name, name) })
+		i, found := slices.BinarySearchFunc(all, m.Name, compareName)
 		if found {
 			all[i].MinCost, all[i].HasMinCost = combine(minCost(&all[i]), minCost(&m)), all[i].HasMinCost || m.HasMinCost
 			all[i].Cost = combine(all[i].Cost, m.Cost)
@@ -112,6 +114,8 @@ func mergeMeters(a, b limiter.Meters, combine func(a, b limiter.Cost) limiter.Co
 	}
 	return all
 }
+
+func compareName(m limiter.Meter, name string) int { return strings.Compare(m.Name, name) }
 
 func minCost(m *limiter.Meter) limiter.Cost {
 	if m.HasMinCost {
@@ -142,11 +146,11 @@ func spread(sealer *limiter.Sealer, mergers []merger, results []Result) {
 	}
 }
 
-// EachOfRequest is Each for the items of a single request, as Envoy sends them. If they name a key that
-// has no limits of its own and also its organization, the request is charged once.
+// EachOfRequest is Each for the checks of a single request, as Envoy sends them. If they name a key and
+// also its organization, the organization is charged once.
 func (c *Call) EachOfRequest(items []Item, results []Result) (err error) {
 	c.ofOneRequest = true
-	if len(items) < 2 || len(items) > limiter.MaxTogether || !c.mayNameCustomer(items) {
+	if len(items) < 2 || !c.mayNameCustomer(items) {
 		err = c.Each(items, results)
 	} else {
 		err = c.eachWithOrganizations(items, results)
@@ -160,10 +164,11 @@ func (c *Call) EachOfRequest(items []Item, results []Result) (err error) {
 
 // mayNameCustomer reports whether one of the items may be an organization, or a sponsor of the others.
 func (c *Call) mayNameCustomer(items []Item) bool {
-	return c.rules.coverage != limiter.KnowsNone && items[0].Rule == nil || slices.ContainsFunc(items, Item.namesOrganization)
+	maySponsor := c.rules.coverage != limiter.KnowsNone && items[0].Rule == nil && len(items) <= limiter.MaxTogether
+	return maySponsor || slices.ContainsFunc(items, Item.namesOrganization)
 }
 
-// eachWithOrganizations is Each for up to limiter.MaxTogether items, which it resolves together.
+// eachWithOrganizations is Each for items that it resolves together.
 func (c *Call) eachWithOrganizations(items []Item, results []Result) error {
 	if err := cmp.Or(c.setLength(len(items)), c.admit(items)); err != nil {
 		return err
@@ -177,27 +182,17 @@ func (c *Call) eachWithOrganizations(items []Item, results []Result) error {
 		all[place], results[place].Err = resolved{}, err
 		return true
 	})
-	key, organization := keyAndOrganization(all)
-	if key != nil {
-		key.cost, organization.cost = max(key.cost, organization.cost), 0
-	}
+	mergers := c.resolver.absorbOrganizations(all)
 	for i := range all {
-		c.decideHere(&all[i], &items[i], &results[i], c.now, c.wall)
+		if !all[i].isAbsorbed {
+			c.decideHere(&all[i], &items[i], &results[i], c.now, c.wall)
+		}
 	}
 	defer c.noteDenials(items, results)
 	err := c.FinishEach(results)
-	if key != nil {
-		results[organization.place] = results[key.place]
+	spread(c.service.Sealer, mergers, results)
+	for _, m := range mergers {
+		results[m.place].WouldDeny = nil // it is counted once, for the key
 	}
 	return err
-}
-
-// keyAndOrganization returns a key without limits of its own and its organization, or nil twice.
-func keyAndOrganization(all []resolved) (key, organization *resolved) {
-	for i := range all {
-		if key := keyWithCount(all, all[i].key); key != nil && all[i].namesOrganization() {
-			return key, &all[i]
-		}
-	}
-	return nil, nil
 }

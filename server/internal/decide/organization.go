@@ -1,120 +1,157 @@
 package decide
 
 import (
-	"cmp"
 	"slices"
-	"sync/atomic"
 
-	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/limiter"
 )
 
-// WithOrganization is One for a proxy's request, which also counts for the key's organization: both
-// take the cost, the meters and the slot, or neither does. The result has the strictest numbers, and
-// its lease id stands for both leases.
+// A key that has both its own limits and an organization takes from two counts in every call. The
+// organization's count is a companion of the key: an item that the node adds, decides together with
+// the key, and folds into the key's result (see strictest.go).
 //
-// If a listed key has limits of its own, its organization counts only if the policy says so.
-func (c *Call) WithOrganization(item Item) (Result, error) {
-	c.resolver.forProxy = true
-	if p := c.rules.policy; p.KeyLookup() == nil && p.Organizations() == 0 {
-		return c.One(item)
-	}
-	items := []Item{item}
-	if err := c.admit(items); err != nil {
-		return Result{}, err
-	}
-	result, err := c.decideWithOrganization(item)
-	c.noteDenials(items, []Result{result})
-	return result, err
+//	the call                                  the organization's count
+//	doesn't name the organization             a companion. Those of several keys add up (merge.go)
+//	names it in Together                      the named item, raised to what its keys take
+//	names it in EachOfRequest                 the companions, raised to the named item's cost
+//	names it in Each                          both, because these items are separate requests
+//	reads usage, or has Item.KeyOnly          not counted, and not reported
+//
+// Invariants:
+//
+//   - A key and its companion both count, or neither does. If one of them gets no decision, the item
+//     fails, and the cluster gives back what the other has taken.
+//   - The checks of one key in a batch are decided in their order (compound.go).
+//   - A key that may not be used has no companion, so it learns nothing about its organization.
+//   - A run gets one lease ID, which renews, settles and ends the leases of all its counts.
+
+// maxCounts is how many counts one item can take from.
+const maxCounts = 2
+
+// ForProxy says that the call is a proxy's, about one request of a customer. Such a call never only
+// reads usage, and the IDs of its runs are unique among all keys. Call it before the call decides.
+func (c *Call) ForProxy() { c.resolver.forProxy = true }
+
+// hasCompanions reports whether an item takes from more than one count.
+func (r *resolver) hasCompanions(it *resolved) bool {
+	return it.addsOrganization && (r.forProxy || !it.readsUsage())
 }
 
-func (c *Call) decideWithOrganization(item Item) (Result, error) {
-	if c.ctx.Err() != nil {
-		return Result{}, c.expired(false)
+// appendCompanions appends the companions of key to all. The place of each is its index there.
+func (r *resolver) appendCompanions(all []resolved, key *resolved) []resolved {
+	if !r.hasCompanions(key) {
+		return all
 	}
-	var both [2]resolved
-	var results [2]Result
-	key := &both[0]
-	if err := c.resolve(key, &item, 0, nil); err != nil {
-		return Result{}, err
-	}
-	if err := c.finishResolving(key); err != nil {
-		return Result{}, err
-	}
-	if !c.resolver.countsOrganization(key) {
-		c.decideHere(key, &item, &results[0], c.now, c.wall)
-		if err := c.FinishEach(results[:1]); err != nil {
-			return Result{}, err
-		}
-		return results[0], results[0].Err
-	}
-	both[1] = c.resolver.organizationOf(key)
-	if err := c.decideAndRecordTogether(both[:], results[:]); err != nil {
-		return Result{}, err
-	}
-	pairLeases(c.service.Sealer, both[:], results[:])
-	alignEarlyRetries(results[:])
-	r := strictest(&results[0], &results[1])
-	r.WouldDeny = cmp.Or(results[0].WouldDeny, results[1].WouldDeny)
-	if l := results[0].Lease; l != nil && l.ID != "" {
-		r.Lease, l.ID = l, results[1].Lease.PairedID
-	}
-	return r, nil
+	organization := r.organizationOf(key)
+	organization.place = len(all)
+	return append(all, organization)
 }
 
-// countsOrganization reports whether a proxy's request for key needs a second item, for its organization.
-func (r *resolver) countsOrganization(key *resolved) bool {
-	if !key.skipsOrganization {
-		return false
-	}
-	key.skipsOrganization = false // the warning below has better advice
-	if key.plan.IsLookedUp() || r.rules.policy.CountsOrganizations() {
-		return true
-	}
-	const warning = "requests through /v1/auth and Envoy's external authorization don't count toward the organizations of keys listed in " +
-		"the policy: set count_organizations: true in the policy to count them"
-	r.service.Recent.Report(diagnosis.OrganizationUncounted, warning)
-	if isFirst(&r.service.warnedOfOrganizations) {
-		r.service.Log.Warn(warning, "organization", key.plan.Organization.Name)
-	}
-	return false
-}
-
-// organizationOf returns the item that takes from a key's organization what the key takes from its own limits.
+// organizationOf returns the companion that takes from a key's organization what the key takes from
+// its own limits.
 func (r *resolver) organizationOf(key *resolved) resolved {
-	it := *key
-	it.place, it.named, it.meters = 1, r.service.Hasher.Organization(key.plan.Organization.Name), slices.Clone(key.meters)
+	it := key.companion()
+	it.named, it.cost = r.service.Hasher.Organization(key.plan.Organization.Name), key.cost+key.organizationExtra
 	if r.use(&it, key.plan.OfItsOrganization(r.rules.policy)); it.plan.Source == account.Policy {
 		it.listed = [len(it.listed)]byte{}
 	}
-	if key.lease != nil {
-		it.lease = new(*key.lease)
+	if !r.forProxy {
+		it.runOwner = key.key
 	}
+	it.explainIfNeeded()
 	return it
 }
 
-// warnOfSkippedOrganization reports that a call has counted a key but not its organization. It logs that only once.
-func (r *resolver) warnOfSkippedOrganization(it *resolved) {
-	const (
-		ofGateway = "a sluice gateway is not looking up keys that the nodes look up, " +
-			"so its requests don't count toward those keys' organizations: give the gateway the same policy file as the nodes"
-		ofCall = "a call counted a key that has limits of its own, but not the key's organization: " +
-			"remove the key's tier so that it has only its organization's limits, or name both in CheckAll or AcquireAll"
-	)
-	switch s := r.service; {
-	case !it.takesUnits():
-	case it.plan.IsLookedUp() && r.callerIsGateway():
-		s.Recent.Report(diagnosis.UsageUncounted, ofGateway)
-		if isFirst(&s.warnedOfGateway) {
-			s.Log.Warn(ofGateway)
+// companion returns a copy of the item that shares no memory that a decision writes to.
+func (it *resolved) companion() resolved {
+	other := *it
+	other.isCompanion, other.meters = true, slices.Clone(it.meters)
+	if it.lease != nil {
+		other.lease = new(*it.lease)
+	}
+	return other
+}
+
+// keysOf returns the items that count for the named organization, as its members or through a companion.
+func (r *resolver) keysOf(organization *resolved, all []resolved) (keys []*resolved) {
+	for i := range all {
+		switch it := &all[i]; {
+		case it.isMember() && it.key == organization.key,
+			r.hasCompanions(it) && r.service.Hasher.Organization(it.plan.Organization.Name) == organization.key:
+			keys = append(keys, it)
 		}
-	default:
-		s.Recent.Report(diagnosis.OrganizationUncounted, ofCall)
-		if isFirst(&s.warnedOfSkipped) {
-			s.Log.Warn(ofCall, "call", r.method.String(), r.nameOf(it))
+	}
+	return keys
+}
+
+// raiseOrganizations lets each organization that the items name take the place of its keys' companions.
+// It then takes at least the sum of their costs and meters, unless a gateway has worked out its amounts.
+func (r *resolver) raiseOrganizations(all []resolved) error {
+	for i := range all {
+		organization := &all[i]
+		if !organization.namesOrganization() {
+			continue
 		}
+		keys, replaces := r.keysOf(organization, all), false
+		for _, key := range keys {
+			replaces, key.addsOrganization = replaces || key.addsOrganization, false
+		}
+		if !replaces || r.callerIsGateway() {
+			continue
+		}
+		organization.raiseTo(keys)
+		if err := checkMerged(organization, r.field(organization.origin)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// raiseTo makes an organization's item take at least what these keys take together.
+func (it *resolved) raiseTo(keys []*resolved) {
+	var cost limiter.Cost
+	var meters limiter.Meters
+	hasMember := false
+	for _, key := range keys {
+		if key.isMember() && key.lease != nil && hasMember {
+			continue // merge joins the item with the first member's run, and the other runs have their own leases
+		}
+		hasMember = hasMember || key.isMember()
+		cost, meters = addCosts(cost, key.cost), mergeMeters(meters, key.meters, addCosts)
+		if it.lease != nil && key.lease.HasCost {
+			it.lease.HasCost = true
+		}
+	}
+	it.cost, it.meters = max(it.cost, cost), mergeMeters(it.meters, meters, largerCost)
+	if it.lease != nil {
+		it.lease.Cost = uint32(it.cost)
 	}
 }
 
-// isFirst sets done, and reports whether it wasn't set yet. Later calls only read it.
-func isFirst(done *atomic.Bool) bool { return !done.Load() && !done.Swap(true) }
+// absorbOrganizations is raiseOrganizations for checks that are decided one by one. An organization's
+// item is left out, and gets the result of its first key. That key takes the rest of its cost.
+func (r *resolver) absorbOrganizations(all []resolved) (mergers []merger) {
+	for i := range all {
+		organization := &all[i]
+		if !organization.namesOrganization() {
+			continue
+		}
+		keys := r.keysOf(organization, all)
+		if len(keys) == 0 {
+			continue
+		}
+		rest := organization.cost
+		for _, key := range keys {
+			rest -= min(rest, key.cost+key.organizationExtra)
+		}
+		if keys[0].isMember() {
+			keys[0].cost += rest
+		} else {
+			keys[0].organizationExtra += rest
+		}
+		organization.isAbsorbed = true
+		mergers = append(mergers, merger{place: i, into: keys[0].place})
+	}
+	return mergers
+}

@@ -87,6 +87,9 @@ func (c *Call) confirm(results []Result) bool {
 			partitions = append(partitions, r.partition)
 		}
 	}
+	if c.pooled != nil {
+		partitions = slices.AppendSeq(partitions, c.pooled.companions.All())
+	}
 	slices.Sort(partitions)
 	return node.Confirm(c.ctx, slices.Compact(partitions), c.began, c.Deadline())
 }

@@ -4,9 +4,6 @@ import "github.com/overten/sluice/cluster/diagnosis"
 
 // The ports report to the node's status through these methods. They log the same events themselves.
 
-// ReportFor is how long the status shows a report. A port repeats it sooner while the condition lasts.
-const ReportFor = diagnosis.RecentFor
-
 // ReportBug reports that a call has failed with an internal error.
 func (s *Service) ReportBug() {
 	s.Recent.Report(diagnosis.InternalError, "a call failed with an internal error. Please report this bug, with the error in the node's log")
@@ -14,6 +11,3 @@ func (s *Service) ReportBug() {
 
 // ReportMistake reports that a part of a request was ignored or adjusted.
 func (s *Service) ReportMistake(text string) { s.Recent.Report(diagnosis.CallerMistake, text) }
-
-// ReportUncounted reports that usage could not be counted.
-func (s *Service) ReportUncounted(text string) { s.Recent.Report(diagnosis.UsageUncounted, text) }

@@ -51,7 +51,7 @@ func (r *resolver) rejoin(it *resolved, deadline limiter.Instant) {
 		return
 	}
 	moved := earlier // the count that the key no longer has
-	if earlier.plan.Counts == account.BothCounts && r.forProxy {
+	if earlier.addsOrganization && earlier.key == it.key {
 		moved = r.organizationOf(&earlier)
 	}
 	if moved.key != it.key && r.hasLease(&moved, deadline) {

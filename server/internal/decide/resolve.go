@@ -17,7 +17,8 @@ import (
 
 // resolved is a valid item with its plan. It shares no text with the item.
 type resolved struct {
-	place  int               // of the item in its call
+	place  int               // of its result
+	origin int               // the place of the caller's item that it stands for, or is a companion of
 	named  limiter.Key       // the key or organization that the item names
 	listed [sha256.Size]byte // the hash of a listed or looked-up key, or of a key of a looked-up organization; else zero
 
@@ -28,7 +29,7 @@ type resolved struct {
 	refused            limiter.Reason
 	subject            contract.Subject // of a denial
 	listedOrganization bool             // key is that of an organization in the policy
-	skipsOrganization  bool             // the API key has an organization, which the call doesn't count
+	addsOrganization   bool             // the key has limits of its own, and its organization must count too
 	notACustomer       bool             // it is refused only because of customersOnly
 
 	// See room.go.
@@ -37,6 +38,13 @@ type resolved struct {
 	scopeOf        limiter.Sponsor // the key without its scope; 0 if it has none
 	sponsor        limiter.Sponsor
 
+	// See organization.go.
+	keyOnly           bool
+	isCompanion       bool
+	isAbsorbed        bool         // it names an organization that its keys count for
+	organizationExtra limiter.Cost // what the organization takes beyond cost
+	runOwner          limiter.Key  // of a companion: the key among whose runs the run ID is unique, or zero
+
 	unfinished *unfinished // nil unless resolver.finish has work to do
 
 	lease          *peer.Call     // what the cluster is asked for a run or its lease; nil for a check
@@ -44,9 +52,11 @@ type resolved struct {
 	fingerprint    fingerprint
 	cost           limiter.Cost
 	explain        bool // the windows are needed
+	peek           bool // it is decided together with a key that the policy refuses, and takes nothing
 	period         bool
 	ofRule         bool
 	expectsReport  bool
+	mayBeReport    bool
 	seeksLostLease bool
 	customersOnly  bool // the item has CustomersOnly, and the policy has customers
 	asksAgain      bool // the denial only makes the caller repeat the item in a call that waits
@@ -92,7 +102,10 @@ func (c *Call) finishResolving(it *resolved) error {
 // it.refused says so. keys has the API keys that are decided together with the item, if that names an
 // organization. start sorts the item's Meters. The caller counts and logs the error.
 func (r *resolver) start(it *resolved, item *Item, place int, keys []resolved) error {
-	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period, expectsReport: item.ExpectsReport}
+	*it = resolved{
+		place: place, origin: place, cost: 1, explain: item.Explain, period: item.Period, keyOnly: item.KeyOnly,
+		expectsReport: item.ExpectsReport, mayBeReport: item.MayBeReport,
+	}
 	if item.Rule != nil {
 		it.key, it.tier, it.cost, it.ofRule = item.Rule.Key, item.Rule.Tier.For(item.Rule.class), limiter.Cost(item.Cost), true
 		it.sponsor = item.Rule.sponsor
@@ -134,7 +147,7 @@ func (r *resolver) use(it *resolved, plan account.Plan) {
 		plan = account.Plan{}
 	}
 	it.plan, it.key, it.tier, it.refused, it.subject = plan, it.named, plan.Tier, plan.Refusal(), plan.Subject()
-	it.listedOrganization, it.skipsOrganization, it.sponsor = false, false, 0
+	it.listedOrganization, it.addsOrganization, it.sponsor = false, false, 0
 	if it.refused != limiter.ReasonNone {
 		return
 	}

@@ -65,7 +65,7 @@ func isNotGranted(a peer.Answer) bool { return !a.Grant.Granted }
 // roundsOf returns the indexes of the calls in rounds in which each key occurs once, or nil if no key
 // occurs twice.
 func roundsOf(calls []*peer.Call) (rounds [][]int) {
-	var roundOf [limiter.MaxTogether]int
+	var roundOf [limiter.MaxTogether * maxCounts]int
 	last := 0
 	for i, call := range calls {
 		for _, earlier := range calls[:i] {

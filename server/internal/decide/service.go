@@ -82,9 +82,8 @@ type Service struct {
 	denied       deniedKeys
 	fallbackRuns fallbackRuns
 
-	shadowLines, refusalLines, otherTierLines, meterLines   throttle.Throttle
-	tierLines                                               throttle.Set
-	warnedOfOrganizations, warnedOfGateway, warnedOfSkipped atomic.Bool
+	shadowLines, refusalLines, otherTierLines, meterLines throttle.Throttle
+	tierLines                                             throttle.Set
 }
 
 // New returns a Service that is ready for calls. The fields of c up to Log must be set, which it does not check. It starts no

@@ -3,6 +3,7 @@ package decide
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -36,27 +37,100 @@ func (r *Result) IsStricterThan(other *Result) bool {
 
 func (r *Result) standing() standing {
 	passes, _, wait := r.Verdict()
-	return standing{passes, wait, r.Remaining, r.Reset}
+	return standing{passes, wait, unitsLeft(&r.Decision), r.Reset}
 }
 
 func meterStanding(m *limiter.Meter) standing {
-	if m.Limit == 0 {
-		return standing{passes: true, remaining: math.MaxUint32}
-	}
-	return standing{m.Reason == limiter.ReasonNone, m.RetryAfter, m.Remaining, m.Reset}
+	return standing{m.Reason == limiter.ReasonNone, m.RetryAfter, unitsLeft(&m.Decision), m.Reset}
 }
 
-// strictest returns the one result that a client sees of those of its key and its organization. Each
-// meter is chosen by itself. Both results must have the same meters.
-func strictest(key, organization *Result) Result {
-	r, other := *key, organization
-	if organization.IsStricterThan(key) {
-		r, other = *organization, key
+// unitsLeft returns d.Remaining, or more than any limit allows if d has no limit.
+func unitsLeft(d *limiter.Decision) uint32 {
+	if d.Limit == 0 {
+		return math.MaxUint32
 	}
-	for i := range min(len(r.Meters), len(other.Meters)) {
-		if meterStanding(&other.Meters[i]).isStricterThan(meterStanding(&r.Meters[i])) {
-			r.Meters[i] = other.Meters[i]
+	return d.Remaining
+}
+
+// fold makes r, the recorded result of a key, stand for that of its companion too. The verdict is that
+// of the stricter one. The numbers of the requests, of each meter and of the slots are each those of the
+// count that has less room. What describes the key itself stays.
+func (r *Result) fold(companion *Result, sealer *limiter.Sealer) {
+	key := *r
+	other := companion
+	if companion.IsStricterThan(&key) {
+		*r, other = *companion, &key
+	}
+	if !r.isDeniedByWindow() && other.hasLessRoomThan(r) {
+		r.takeNumbers(other)
+	}
+	r.Meters = strictestMeters(r.Meters, other.Meters)
+	if r.Lease != nil {
+		r.Lease = foldLeases(key.Lease, companion.Lease, r.Lease, sealer)
+	}
+	r.Exactness, r.WouldDeny = max(r.Exactness, other.Exactness), cmp.Or(key.WouldDeny, companion.WouldDeny)
+	r.HasRoute, r.Route, r.MaxBody, r.partition = key.HasRoute, key.Route, key.MaxBody, key.partition
+}
+
+// isDeniedByWindow reports whether a limit on requests denies the item, rather than a meter or a slot.
+func (r *Result) isDeniedByWindow() bool {
+	isLimited := r.Reason == limiter.ReasonRateLimited || r.Reason == limiter.ReasonCostExceedsLimit
+	return isLimited && r.Meters.Denier(&r.Decision) == nil
+}
+
+func (r *Result) hasLessRoomThan(other *Result) bool {
+	return unitsLeft(&r.Decision) < unitsLeft(&other.Decision)
+}
+
+// takeNumbers gives r the numbers of other's requests. The reset of a denial with a wait stays that wait.
+func (r *Result) takeNumbers(other *Result) {
+	r.Limit, r.Remaining, r.Per, r.Windows = other.Limit, other.Remaining, other.Per, other.Windows
+	if r.RetryAfter == 0 {
+		r.Reset, r.ResetUnix = other.Reset, other.ResetUnix
+		r.ResetDate, r.ResetAt, r.FixedReset = other.ResetDate, other.ResetAt, other.FixedReset
+	}
+}
+
+// strictestMeters returns the stricter state of each meter, and that in preferred if they are equal.
+// One list may have more meters, if it stands for several keys. The result may use the memory of either.
+func strictestMeters(preferred, others limiter.Meters) limiter.Meters {
+	for _, other := range others {
+		i, found := slices.BinarySearchFunc(preferred, other.Name, compareName)
+		if !found {
+			preferred = slices.Insert(slices.Clip(preferred), i, other)
+			continue
 		}
+		m := &preferred[i]
+		cost, fitted := min(m.Cost, other.Cost), m.Fitted || other.Fitted // the caller may use only what both have reserved
+		if meterStanding(&other).isStricterThan(meterStanding(m)) {
+			*m = other
+		}
+		m.Cost, m.Fitted = cost, fitted
 	}
-	return r
+	return preferred
+}
+
+// foldLeases returns the lease of a run with a companion. stricter is one of the other two.
+func foldLeases(key, companion, stricter *Lease, sealer *limiter.Sealer) *Lease {
+	l := *stricter
+	if l.Reason != limiter.ReasonConcurrencyLimited {
+		slots := key
+		if companion.freeSlots() < key.freeSlots() {
+			slots = companion
+		}
+		l.InUse, l.Limit = slots.InUse, slots.Limit
+	}
+	l.Exactness = max(key.Exactness, companion.Exactness)
+	if key.ID != "" {
+		l.ID, l.Joined, l.ExpiresIn = sealer.Pair(key.ID, companion.ID), key.Joined, min(key.ExpiresIn, companion.ExpiresIn)
+	}
+	return &l
+}
+
+// freeSlots returns how many more runs may start, or more than any limit allows if l reports no limit.
+func (l *Lease) freeSlots() uint32 {
+	if l.Limit == 0 {
+		return math.MaxUint32
+	}
+	return l.Limit - min(l.InUse, l.Limit)
 }

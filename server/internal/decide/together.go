@@ -10,8 +10,8 @@ import (
 )
 
 // Together decides 1 to limiter.MaxTogether items of different keys, all checks or all runs: each takes its units and its slot,
-// or none takes anything. results must be as long as items. The result at an item's index says what its own key allows, so it may
-// say allowed although another key denied; VerdictOfAll gives the verdict of all. Together blocks until shortly after the
+// or none takes anything. results must be as long as items. The result at an item's index says what its own key and that key's
+// organization allow, so it may say allowed although another key denied; VerdictOfAll gives the verdict of all. Together blocks until shortly after the
 // Deadline at most. The first item that is wrong or was not decided makes it return an error, and no result may be used then. The
 // caller still ends the call.
 func (c *Call) Together(items []Item, results []Result) error {
@@ -40,17 +40,40 @@ func (c *Call) Together(items []Item, results []Result) error {
 	}
 	noteOrganizations(all)
 	bindOrganizations(all)
+	if err := c.resolver.raiseOrganizations(all); err != nil {
+		return err
+	}
+	for i := range items {
+		all = c.resolver.appendCompanions(all, &all[i])
+	}
+	defer c.noteDenials(items, results)
+	return c.decideCounts(all, results)
+}
+
+// decideCounts is the rest of Together. all has its items, and after them their companions.
+func (c *Call) decideCounts(all []resolved, results []Result) error {
 	merged, mergers, err := c.resolver.merge(all)
 	if err != nil {
 		return err
 	}
-	defer c.noteDenials(items, results)
-	if err := c.decideAndRecordTogether(merged, results); err != nil {
+	ofCounts := results
+	if len(all) > len(results) {
+		ofCounts = make([]Result, len(all))
+	}
+	forwarded, err := c.decideTogether(merged, ofCounts)
+	if err != nil {
 		return err
 	}
-	spread(c.service.Sealer, mergers, results)
-	pairLeases(c.service.Sealer, all, results)
-	alignEarlyRetries(results)
+	c.recordTogether(merged, ofCounts, &Item{}, decidedBy{wall: c.service.Now(), other: forwarded})
+	spread(c.service.Sealer, mergers, ofCounts)
+	pairLeases(c.service.Sealer, all, ofCounts)
+	alignEarlyRetries(ofCounts)
+	for i := len(results); i < len(all); i++ {
+		ofCounts[all[i].origin].fold(&ofCounts[i], c.service.Sealer)
+	}
+	if len(all) > len(results) {
+		copy(results, ofCounts)
+	}
 	return nil
 }
 
@@ -70,12 +93,6 @@ func (c *Call) resolveTogether(all []resolved, items []Item, failed func(place i
 			if err := c.finishResolving(&all[i]); err != nil && !failed(i, err) {
 				return
 			}
-		}
-	}
-	for i := range all {
-		if key := &all[i]; key.skipsOrganization {
-			organization := c.service.Hasher.Organization(key.plan.Organization.Name)
-			key.skipsOrganization = !slices.ContainsFunc(all, func(it resolved) bool { return it.key == organization })
 		}
 	}
 	c.resolver.assignSponsor(all)
@@ -108,7 +125,7 @@ func noteOrganizations(all []resolved) {
 // pairLeases sets the PairedID of each organization's lease that is settled like that of the first run.
 func pairLeases(sealer *limiter.Sealer, all []resolved, results []Result) {
 	first := results[0].Lease
-	if first == nil || first.ID == "" {
+	if first == nil || first.ID == "" || all[0].addsOrganization { // an ID has no room for another organization
 		return
 	}
 	for i := 1; i < len(all); i++ {
@@ -122,26 +139,24 @@ func pairLeases(sealer *limiter.Sealer, all []resolved, results []Result) {
 	}
 }
 
-// decideAndRecordTogether decides items that are resolved, merged and not pending. It sets the result at the place of each.
-func (c *Call) decideAndRecordTogether(all []resolved, results []Result) error {
-	forwarded, err := c.decideTogether(all, results)
-	if err != nil {
-		return err
-	}
+// recordTogether records the results of items that were decided together, at the place of each.
+func (c *Call) recordTogether(all []resolved, results []Result, item *Item, by decidedBy) {
 	passes := func(it *resolved) bool {
 		passes, _, _ := results[it.place].Verdict()
 		return passes || it.isShadowedCheck()
 	}
-	denied := slices.ContainsFunc(all, func(it resolved) bool { return !passes(&it) })
-	wall := c.service.Now()
+	denied := false
+	for i := range all {
+		denied = denied || !passes(&all[i])
+	}
 	for i := range all {
 		it, r := &all[i], &results[all[i].place]
 		if l := r.Lease; l != nil && denied {
 			l.ID, l.ExpiresIn, l.Joined = "", 0, false
 		}
-		c.record(it, &Item{}, r, decidedBy{wall: wall, other: forwarded, overruled: denied && passes(it)})
+		by.overruled = denied && passes(it)
+		c.record(it, item, r, by)
 	}
-	return nil
 }
 
 // checkTogether returns an error if there are no items or more than limiter.MaxTogether, or if one has the key of an earlier one.
@@ -169,18 +184,26 @@ func (c *Call) checkTogether(items []Item) error {
 // has decided one at least. After an error no result may be used. all has one item at least.
 func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool, err error) {
 	peek := slices.ContainsFunc(all, func(it resolved) bool { return it.refused != limiter.ReasonNone }) // then the others take nothing either
+	first := -1                                                                                          // the place of the first item that is not refused
 	for i := range all {
-		r := &results[all[i].place]
-		if *r = (Result{}); all[i].refused != limiter.ReasonNone {
-			all[i].refuse(r)
-		} else {
-			c.addDeferred(&all[i]).peek = peek
+		it, r := &all[i], &results[all[i].place]
+		if *r, it.peek = (Result{}), peek; it.refused != limiter.ReasonNone {
+			it.refuse(r)
+		} else if first < 0 {
+			first = it.place
 		}
 	}
-	if len(c.deferred) > 0 && all[0].lease == nil {
-		c.prefetch(all)
-		if !c.checkAllHere(results) {
-			return false, paused()
+	if first >= 0 && all[0].lease == nil {
+		if c.prefetch(all); c.checkHere(all, results, c.now) {
+			if !c.isPermitted(results[first].Permit) && !c.confirm(results) {
+				return false, paused()
+			}
+			return false, nil
+		}
+	}
+	for i := range all {
+		if all[i].refused == limiter.ReasonNone {
+			c.addDeferred(&all[i])
 		}
 	}
 	forwarded = c.ask(results, true)
@@ -192,27 +215,34 @@ func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool,
 	return forwarded, nil
 }
 
-// checkAllHere sets the results of the deferred checks, of which there must be one at least, and empties c.deferred. If this node
-// cannot decide them, it changes nothing and returns true too: c.deferred is still filled then, and the caller must call ask. It
-// records nothing. It returns false if the permit has ended and the decisions can't be confirmed: the results must not be used,
-// though they may be counted.
-func (c *Call) checkAllHere(results []Result) bool {
-	checks := make([]limiter.KeyCheck, len(c.deferred))
-	for i := range c.deferred {
-		d := &c.deferred[i]
-		checks[i] = limiter.KeyCheck{Key: d.key, Tier: d.tier, Cost: d.cost, Peek: d.peek, Explain: d.explain, ID: d.checkID(), Sponsor: d.sponsor}
-		if len(d.meters) > 0 {
-			checks[i].Meters = &d.meters
+// checkHere has this node's table decide together the checks that are not refused, of which there must
+// be one, and sets the result at the place of each. If the table can't decide them all, it changes
+// nothing and returns false. The caller records the results, and checks their permit.
+func (c *Call) checkHere(all []resolved, results []Result, now limiter.Instant) (decided bool) {
+	checks := make([]limiter.KeyCheck, 0, len(all))
+	for i := range all {
+		it := &all[i]
+		if it.refused != limiter.ReasonNone {
+			continue
+		}
+		check := limiter.KeyCheck{
+			Key: it.key, Tier: it.tier, Cost: it.cost, Peek: it.peek, Explain: it.explain, ID: it.checkID(), Sponsor: it.sponsor,
+		}
+		if len(it.meters) > 0 {
+			check.Meters = new(it.meters) // a pointer into all would move the caller's items to the heap
+		}
+		checks = append(checks, check)
+	}
+	decisions, _ := c.service.Cluster.CheckAll(checks, now)
+	if decisions[0].Exactness == limiter.Undecided {
+		return false
+	}
+	for i := range all {
+		if it := &all[i]; it.refused == limiter.ReasonNone {
+			d := &decisions[0]
+			results[it.place] = Result{Decision: d.Decision, Windows: d.Windows, Meters: it.meters, partition: it.key.Partition}
+			decisions = decisions[1:]
 		}
 	}
-	decisions, _ := c.service.Cluster.CheckAll(checks, c.now)
-	if decisions[0].Exactness == limiter.Undecided {
-		return true
-	}
-	for i := range decisions {
-		results[c.deferred[i].place] = Result{Decision: decisions[i].Decision, Windows: decisions[i].Windows, Meters: c.deferred[i].meters}
-		results[c.deferred[i].place].partition = c.deferred[i].key.Partition
-	}
-	c.deferred = nil
-	return c.isPermitted(decisions[0].Permit) || c.confirm(results)
+	return true
 }

@@ -186,7 +186,6 @@ type policyJSON struct {
 	Overrides        int        `json:"overrides"`
 	RequireKnownKeys bool       `json:"require_known_keys"`
 
-	CountOrganizations     bool           `json:"count_organizations,omitempty"`
 	SuspendedOrganizations []string       `json:"suspended_organizations,omitempty"` // revoked ones too
 	KeyLookup              *keyLookupJSON `json:"key_lookup,omitempty"`
 
@@ -232,7 +231,7 @@ func limitToJSON(w limiter.Window, kind limiter.Kind) limitJSON {
 // keys.
 func policyToJSON(p *policy.Policy) policyJSON {
 	out := policyJSON{Fingerprint: p.Fingerprint(), Keys: p.Keys(), Overrides: p.Overrides(), RequireKnownKeys: p.RequireKnownKeys(), Warnings: policyWarnings(p)}
-	out.CountOrganizations, out.SuspendedOrganizations = p.CountsOrganizations(), suspendedOrganizations(p)
+	out.SuspendedOrganizations = suspendedOrganizations(p)
 	out.KeyLookup = keyLookupToJSON(p.KeyLookup())
 	if t := p.DefaultTier(); t != nil {
 		out.DefaultTier = t.Name()
@@ -281,33 +280,8 @@ func suspendedOrganizations(p *policy.Policy) (names []string) {
 	return names
 }
 
-// countMembers returns how many listed keys have an organization and limits of their own, and how
-// many have only their organization's limits.
-func countMembers(p *policy.Policy) (own, shared int) {
-	for hash := range p.AllKeys() {
-		if r := p.Listed(hash); r.OrganizationOnly {
-			shared++
-		} else if r.Organization != nil {
-			own++
-		}
-	}
-	return own, shared
-}
-
-// printOrganizations writes where the organizations of p are counted, and which are suspended.
+// printOrganizations writes which organizations of p are suspended.
 func printOrganizations(w io.Writer, p *policy.Policy) {
-	own, shared := countMembers(p)
-	switch {
-	case p.CountsOrganizations():
-		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization count the organizations of listed keys")
-	case own > 0 && shared > 0:
-		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization don't count the organizations of listed keys that have their own tier: count_organizations is off")
-	case own > 0:
-		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization don't count the organizations of listed keys: count_organizations is off")
-	}
-	if own > 0 && !p.CountsOrganizations() {
-		fmt.Fprintf(w, "to give a listed key only its organization's limits, set its tier to %q\n", policy.OrganizationTier)
-	}
 	const maxShown = 10
 	names := suspendedOrganizations(p)
 	if len(names) > maxShown {

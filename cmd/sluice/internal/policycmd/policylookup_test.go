@@ -24,7 +24,7 @@ func lookupPolicy(t *testing.T) (*lookuptest.App, string) {
 		t.Fatal(err)
 	}
 	return app, "tiers: {free: {windows: [{limit: 10}]}, pro: {windows: [{limit: 60}], concurrent: 5}}\ndefault_tier: free\n" +
-		"organizations: {late: {tier: pro, status: suspended}}\ncount_organizations: true\n" +
+		"organizations: {late: {tier: pro, status: suspended}}\n" +
 		"keys: [{sha256: " + policy.HashKey("sk_secret_listed") + "}]\n" +
 		"key_lookup: {url: '" + server.URL + "/keys?code=secret', prefixes: [sk_], token_file: '" + token + "'}\n"
 }
@@ -75,7 +75,7 @@ func TestPolicyCheckShowsWhatTheApplicationAnswers(t *testing.T) {
 func TestPolicyCheckAloneContactsNoApplication(t *testing.T) {
 	app, text := lookupPolicy(t)
 	code, out, _ := checkText(t, text)
-	for _, want := range []string{"looked up if they begin with sk_,", "/keys, with the token in", "every 30s", "authorization count the", "denied: late\n"} {
+	for _, want := range []string{"looked up if they begin with sk_,", "/keys, with the token in", "every 30s", "denied: late\n"} {
 		if code != 0 || !strings.Contains(out, want) || app.Stats().Requests > 0 {
 			t.Errorf("%d, %d requests\n%s\nwant %s", code, app.Stats().Requests, out, want)
 		}
@@ -130,18 +130,6 @@ func TestPolicyCheckWarnsIfOnlyOneURLUsesTLS(t *testing.T) {
 		if code != 0 || !strings.Contains(out, want) || strings.Contains(out, "warning") != (want != "") {
 			t.Errorf("%s: %d %s", urls, code, out)
 		}
-	}
-}
-
-func TestCountOrganizationsIsMentionedOnlyForKeysWithTheirOwnTier(t *testing.T) {
-	text := "tiers: {pro: {windows: [{limit: 60}]}}\norganizations: {acme: {tier: pro}}\nkeys:\n" +
-		"- {sha256: " + policy.HashKey("a") + ", tier: '@organization', organization: acme}\n"
-	if code, out, _ := checkText(t, text); code != 0 || strings.Contains(out, "count_organizations") {
-		t.Errorf("%d %s", code, out)
-	}
-	text += "- {sha256: " + policy.HashKey("b") + ", tier: pro, organization: acme}\n"
-	if code, out, _ := checkText(t, text); code != 0 || !strings.Contains(out, "that have their own tier: count_organizations is off") {
-		t.Errorf("%d %s", code, out)
 	}
 }
 

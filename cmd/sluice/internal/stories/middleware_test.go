@@ -43,3 +43,33 @@ keys: [{sha256: HASH(sk_live_slow), tier: slow}]
 		s.want(1, callOf("/?key=sk_live_b"), passed)
 	})
 }
+
+// The middleware names only the key, and the nodes add its organization.
+func TestLockoutOfAKeySparesItsOrganization(t *testing.T) {
+	const tiers = `
+tiers:
+  key:     {windows: [{limit: 2, per: 1s}], meters: {lockout: [{limit: 1, per: 30s}]}}
+  company: {windows: [{limit: 3, per: 1s}], meters: {lockout: [{limit: 1, per: 60s}]}}
+default_tier: key
+organizations: {acme: {tier: company}}
+keys:
+  - {sha256: HASH(sk_live_a), tier: key, organization: acme}
+  - {sha256: HASH(sk_live_b), tier: key, organization: acme}
+  - {sha256: HASH(sk_live_c), tier: key, organization: acme}
+`
+	onSite(t, tiers, "policy: policy.yaml", func(s *site) {
+		for i := range s.gateways {
+			limit, err := httplimit.New(s.newClient(), httplimit.Config{
+				KeyFrom: []httplimit.KeySource{httplimit.FromQuery("key")}, OnDenial: client.Meter("lockout", 1), Log: s.logger(),
+			})
+			s.must(err)
+			s.gateways[i] = s.serve(limit(http.HandlerFunc(siteAPI)))
+		}
+		s.wantLimit(2, callOf("/?key=sk_live_a"), 30)
+		s.want(1, callOf("/?key=sk_live_b"), passed)
+		s.want(1, callOf("/?key=sk_live_b"), limited(60)) // the organization's limit
+
+		time.Sleep(10 * time.Second)
+		s.want(1, callOf("/?key=sk_live_c"), limited(50))
+	})
+}

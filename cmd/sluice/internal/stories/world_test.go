@@ -166,7 +166,7 @@ func (w *world) publish() {
 	}
 	text += fmt.Sprintf("require_known_keys: true\ncall_limits: {}\nkey_lookup: {url: %q, prefixes: [%s], %s}\n", w.appURL, keyPrefix, settings)
 	if organizations.Len() > 0 {
-		text += "count_organizations: true\norganizations:\n" + organizations.String()
+		text += "organizations:\n" + organizations.String()
 	}
 	if keys.Len() > 0 {
 		text += "keys:\n" + keys.String()

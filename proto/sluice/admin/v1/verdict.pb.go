@@ -345,7 +345,7 @@ type Cause struct {
 	// Whether the limit is a quota from your database that replaces the tier's limit.
 	CustomQuota bool `protobuf:"varint,12,opt,name=custom_quota,json=customQuota,proto3" json:"custom_quota,omitempty"`
 	// Whether this is an organization's limit that proxies such as nginx don't enforce for this key.
-	// That happens if the policy lists the key and doesn't set `count_organizations`.
+	// Only nodes of earlier releases set it.
 	SkippedByProxies bool `protobuf:"varint,13,opt,name=skipped_by_proxies,json=skippedByProxies,proto3" json:"skipped_by_proxies,omitempty"`
 	// For a quota or a fixed window, how many seconds the tier's time zone is ahead of UTC at `until_unix`.
 	UntilOffset   int32 `protobuf:"zigzag32,14,opt,name=until_offset,json=untilOffset,proto3" json:"until_offset,omitempty"`

@@ -37,7 +37,6 @@ func (f *Facts) causes() (causes []*adminv1.Cause) {
 	for _, c := range f.counts() {
 		for _, cause := range f.limitsInTheWay(c) {
 			cause.Owner, cause.Shadow = c.owner, c.GetShadow()
-			cause.SkippedByProxies = f.ProxiesSkipOrganization && c.owner == adminv1.Owner_OWNER_ORGANIZATION
 			if c.owner == adminv1.Owner_OWNER_UNVERIFIED_KEY {
 				hideLongWait(cause)
 			}

@@ -83,8 +83,6 @@ func affected(c *adminv1.Cause) string {
 		return "requests that use the meter " + c.GetMeter()
 	case c.GetKind() == adminv1.CauseKind_CAUSE_KIND_SLOTS_FULL, c.GetKind() == adminv1.CauseKind_CAUSE_KIND_NO_SLOTS:
 		return "requests that start a run"
-	case c.GetSkippedByProxies():
-		return "requests that count for the organization"
 	}
 	return ""
 }
@@ -141,14 +139,7 @@ func (f *Facts) ownerName(owner adminv1.Owner) string {
 
 // remarks returns the sentences about the paths on which the causes apply.
 func (f *Facts) remarks(causes []*adminv1.Cause, gap string) (sentences []string) {
-	byOrganization := f.GetMemberOfUsage() != nil && !f.isRejected() &&
-		slices.ContainsFunc(causes, func(c *adminv1.Cause) bool { return denies(c) && c.GetOwner() == adminv1.Owner_OWNER_ORGANIZATION })
 	switch {
-	case byOrganization && f.ProxiesSkipOrganization:
-		sentences = append(sentences, "Only sluice gateway and calls that name the organization count this key for it. "+
-			"Proxies such as nginx don't, because the policy doesn't set count_organizations.")
-	case byOrganization:
-		sentences = append(sentences, "Envoy's rate limit service and client calls that name only the key don't count the organization.")
 	case f.GetCountsUnknown() && f.GetMemberOfUsage().GetExactness() != adminv1.Exactness_EXACTNESS_UNSPECIFIED && !slices.ContainsFunc(causes, denies):
 		sentences = append(sentences, "The limits of "+f.ownerName(adminv1.Owner_OWNER_ORGANIZATION)+" would let a request pass now.")
 	case f.Unverified && f.HasFallback && gap == "":

@@ -23,8 +23,6 @@ type Facts struct {
 	Unverified bool
 	// HasFallback says that the policy gives an unverified key the default tier.
 	HasFallback bool
-	// ProxiesSkipOrganization says that proxies don't count this key's requests for its organization.
-	ProxiesSkipOrganization bool
 	// Unlisted says that it is an organization which the policy neither lists nor looks up.
 	Unlisted bool
 	// Notes are further sentences, which come last.
@@ -61,7 +59,7 @@ func isReached(c *adminv1.Cause) bool {
 func denies(c *adminv1.Cause) bool { return isReached(c) && !c.GetShadow() }
 
 func deniesAll(c *adminv1.Cause) bool {
-	return denies(c) && c.GetMeter() == "" && c.GetKind() != adminv1.CauseKind_CAUSE_KIND_SLOTS_FULL && !c.GetSkippedByProxies()
+	return denies(c) && c.GetMeter() == "" && c.GetKind() != adminv1.CauseKind_CAUSE_KIND_SLOTS_FULL
 }
 
 // compareCauses puts what denies before what only would, and otherwise the longest wait first.

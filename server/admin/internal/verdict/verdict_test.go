@@ -35,11 +35,8 @@ func TestVerdicts(t *testing.T) {
 		{name: "longest wait first", response: active + fullMinute + member + `member_of_usage {` + active + fullMonth + `quota {key: "requests" value: 900}}`,
 			outcome: "DENIED", want: []string{
 				"Denied (429) " + monthText + "organization acme has used 900 of its monthly quota of 900 requests, which your database sets.",
-				"Also denied (429) " + minuteText, "Envoy's rate limit service",
+				"Also denied (429) " + minuteText,
 			}},
-		{name: "organization that proxies skip", response: active + member + `member_of_usage {` + active + fullMonth + `}`,
-			facts: verdict.Facts{ProxiesSkipOrganization: true}, outcome: "PARTLY_DENIED",
-			want: []string{"Denied (429) for requests that count for the organization until", "Other requests would pass", "Only sluice gateway"}},
 		{name: "key without limits", response: active + member + `organization_only: true ` + fullMonth, outcome: "DENIED",
 			want: []string{"Denied (429) " + monthText + "organization acme"}},
 		{name: "meter and slots", response: active + fullSlots + `meters {name: "tokens" ` + fullMonth + `}`, outcome: "PARTLY_DENIED", want: []string{

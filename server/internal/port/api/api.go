@@ -145,7 +145,7 @@ func CheckAll(c *decide.Call, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAll
 func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 	return decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil, Meters: runMeters(req),
-		Organization: req.GetOrganization(), Quota: req.GetQuota(), CustomersOnly: req.GetCustomersOnly(),
+		Organization: req.GetOrganization(), Quota: req.GetQuota(), CustomersOnly: req.GetCustomersOnly(), KeyOnly: req.GetKeyOnly(),
 		Run: &decide.Run{
 			ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()),
 			Attempt: req.GetAttempt(), MayOverlap: req.GetAttempt() != 0, WithoutSlot: req.GetWithoutSlot(),

@@ -165,7 +165,8 @@ func (s *authz) decideRequest(ctx context.Context, id string, item decide.Item) 
 	defer sendRequestID(ctx, &c, true, &err)
 	defer c.End(&err)
 	c.LimitLookupWait(maxLookupWait)
-	return c.WithOrganization(item)
+	c.ForProxy()
+	return c.One(item)
 }
 
 // withTrace returns a context with the trace context of the client's request, if that has one, in place of that of Envoy's call.

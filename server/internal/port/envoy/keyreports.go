@@ -2,18 +2,15 @@ package envoy
 
 import (
 	"context"
-	"sync"
-	"time"
+	"slices"
 
-	"github.com/overten/sluice/internal/logging/throttle"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/internal/decide"
 )
 
 // settleKeyReports handles the api_key descriptors of a request that report a response's cost and
-// don't fit. With envoy.api_key_budgets they take what is left, as they do on rules. That needs a
-// setting because it also uses up the key's limit on the other ports. Without it, they count
-// nothing, and the log says so.
+// don't fit. The key and its organization each take the cost, or what they have left, as rules do.
 //
 // Only requests that came through Envoy's rate limit service make a key expect a report. A report counts
 // toward the day or month in which it arrives.
@@ -21,39 +18,47 @@ func (s *rateLimit) settleKeyReports(ctx context.Context, items []decide.Item, r
 	var candidates []decide.Item
 	var theirResults []*decide.Result
 	for i := range items {
-		if items[i].Cost > 1 && mayHaveLeftUnits(&results[i]) {
-			candidates = append(candidates, items[i])
-			theirResults = append(theirResults, &results[i])
+		if mayHaveLeftUnits(&results[i]) {
+			candidates, theirResults = append(candidates, items[i]), append(theirResults, &results[i])
 		}
 	}
-	if len(candidates) == 0 {
-		return nil
-	}
-	if !s.Decider.Envoy().APIKeyBudgets {
-		s.warnOfRejectedReports(ctx, candidates, theirResults)
+	if !slices.ContainsFunc(candidates, func(item decide.Item) bool { return item.MayBeReport }) {
 		return nil
 	}
 	for i, claim := range s.claimReports(ctx, candidates) {
-		if !claim.Expected || claim.Left == 0 {
-			continue
-		}
-		last, err := s.take(ctx, &claim.Rule, limiter.Cost(candidates[i].Cost), claim.Left)
-		if err != nil {
+		if err := s.takeReport(ctx, &claim, theirResults[i]); err != nil {
 			return err
 		}
-		showRemaining(theirResults[i], last.Remaining)
 	}
 	return nil
 }
 
-// mayHaveLeftUnits reports whether a check may have been rejected although its key has units left.
-// A shadow tier's would-be denial hides the remaining units, and so does the denial of an unverified
-// key that has the default tier.
+// takeReport counts a report in each count that its result r has left out.
+func (s *rateLimit) takeReport(ctx context.Context, claim *decide.Claim, r *decide.Result) error {
+	for _, count := range claim.Counts {
+		isCounted := r.Allowed && !count.Tier.Shadow()
+		if !claim.Expected || isCounted || count.Cost <= 1 || count.Left == 0 {
+			continue
+		}
+		last, err := s.take(ctx, &count.Rule, count.Cost, count.Left)
+		if err != nil {
+			return err
+		}
+		if last.Limit > 0 {
+			showRemaining(r, last.Remaining)
+		}
+	}
+	return nil
+}
+
+// mayHaveLeftUnits reports whether a check may have been rejected although one of its counts has units
+// left. The result of a key with an organization shows only the stricter count. A shadow tier's would-be
+// denial hides the remaining units, and so does the denial of an unverified key that has the default tier.
 func mayHaveLeftUnits(r *decide.Result) bool {
 	if r.Allowed {
-		return r.Shadow && r.Remaining == 0
+		return r.WouldDeny != nil || r.Shadow && r.Limit > 0 && r.Remaining == 0
 	}
-	return r.Remaining > 0 || r.Reason == limiter.ReasonLookupPending
+	return r.Remaining > 0 || r.Subject != contract.NoSubject || r.Reason == limiter.ReasonLookupPending
 }
 
 // showRemaining lowers the remaining units in a result after its report has taken some.
@@ -65,85 +70,4 @@ func showRemaining(r *decide.Result, remaining uint32) {
 		w.Used += taken
 		w.Remaining -= min(taken, w.Remaining)
 	}
-}
-
-const (
-	warnAfterReports = 3                    // rejected reports, at most ReportWait apart, that cause a warning
-	warnEvery        = 10 * time.Minute     // the least time between two warnings in the log
-	renewNoteAfter   = decide.ReportFor / 4 // the pause after a warning
-	recheckAfter     = time.Second          // the pause after a denial turned out not to be a report
-)
-
-const rejectedReportsWarning = "costs for api_key descriptors are repeatedly rejected and not counted. " +
-	"If Envoy reports these costs after the response, keys can exceed their limits. To count them, set envoy.api_key_budgets: true in the policy"
-
-// warnOfRejectedReports warns, in the log and in the status, if reports keep being rejected. Recognizing a report takes a
-// call to the key's holder, so it pauses while the result would be of no use.
-func (s *rateLimit) warnOfRejectedReports(ctx context.Context, items []decide.Item, results []*decide.Result) {
-	now := s.Decider.Now()
-	if s.rejected.paused(now) {
-		return
-	}
-	for i, claim := range s.claimReports(ctx, items) {
-		if !claim.Expected || results[i].Allowed {
-			continue
-		}
-		if s.rejected.count(now) {
-			s.Decider.ReportUncounted(rejectedReportsWarning)
-			if s.rejected.lines.Due(now, warnEvery) {
-				s.Decider.Log.Warn(rejectedReportsWarning, "identity", claim.Key.ID.String(), "cost", items[i].Cost, "remaining", results[i].Remaining)
-			}
-		}
-		return
-	}
-	s.rejected.pause(now, recheckAfter)
-}
-
-// rejectedReports decides when to warn of rejected reports. It is safe for concurrent use.
-type rejectedReports struct {
-	lines throttle.Throttle
-
-	mu       sync.Mutex // guards what follows
-	reports  int        // since the last warning
-	latest   time.Time  // of the latest report
-	pausedAt time.Time
-	pauseFor time.Duration
-}
-
-func (r *rejectedReports) paused(now time.Time) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.pausedLocked(now)
-}
-
-func (r *rejectedReports) pausedLocked(now time.Time) bool {
-	return now.Sub(r.pausedAt).Abs() < r.pauseFor
-}
-
-// pause starts a pause unless one is in progress.
-func (r *rejectedReports) pause(now time.Time, length time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.pausedLocked(now) {
-		r.pausedAt, r.pauseFor = now, length
-	}
-}
-
-// count counts a rejected report, and reports whether a warning is due.
-func (r *rejectedReports) count(now time.Time) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.pausedLocked(now) {
-		return false
-	}
-	if now.Sub(r.latest) > limiter.ReportWait {
-		r.reports = 0
-	}
-	r.latest = now
-	r.reports++
-	if r.reports < warnAfterReports {
-		return false
-	}
-	r.reports, r.pausedAt, r.pauseFor = 0, now, renewNoteAfter
-	return true
 }

@@ -27,9 +27,8 @@ const (
 // rateLimit implements Envoy's rate limit service.
 type rateLimit struct {
 	Config
-	markers  markers
-	rejected rejectedReports
-	calls    sync.Pool // of *rateLimitCall
+	markers markers
+	calls   sync.Pool // of *rateLimitCall
 }
 
 // A rateLimitCall has the memory that a call needs. Calls reuse it, as allocations would take longer than the decision.

@@ -1,8 +1,7 @@
 package envoy_test
 
 import (
-	"log/slog"
-	"strings"
+	"fmt"
 	"testing"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testkit/testlog"
 	"github.com/overten/sluice/server"
 )
 
@@ -75,26 +73,71 @@ func TestAReportAfterACostOfOneCountsOnAllItsRules(t *testing.T) {
 	}
 }
 
-// startWithKeys starts a node whose tiers allow 100 units a minute. envoy is that field of its policy.
-func startWithKeys(t *testing.T, envoy string) (*rig, *testlog.Log) {
+// startWithKeys starts a node whose tiers allow 100 units a minute, and its organization 250.
+func startWithKeys(t *testing.T) *rig {
 	t.Helper()
-	p, err := policy.Parse([]byte(`
+	p, err := policy.Parse(fmt.Appendf(nil, `
 tiers:
   free: {windows: [{limit: 100, per: 1m}]}
   trial: {windows: [{limit: 100, per: 1m}], shadow: true}
+  company: {windows: [{limit: 250, per: 1m}]}
 default_tier: free
-envoy: ` + envoy))
+organizations: {acme: {tier: company}}
+keys:
+  - {sha256: '%s', tier: free, organization: acme}
+  - {sha256: '%s', tier: free, organization: acme}
+  - {sha256: '%s', tier: trial, organization: acme}
+`, policy.HashKey("ann"), policy.HashKey("bob"), policy.HashKey("tim")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := new(testlog.Log)
-	return start(t, func(c *server.Config) { c.Policy, c.Log = p, log.Logger(slog.LevelWarn) }), log
+	return start(t, func(c *server.Config) { c.Policy = p })
 }
 
-const keySetting = "envoy.api_key_budgets"
+func acme(cost int) *commonv3.RateLimitDescriptor {
+	return hits(cost, "api_key", "acme", "tier", "@organization")
+}
 
-func TestReportsOfAPIKeysTakeWhatIsLeftWithTheSetting(t *testing.T) {
-	r, log := startWithKeys(t, "{api_key_budgets: true}")
+func TestAKeyAndItsOrganizationEachTakeWhatTheyHaveLeft(t *testing.T) {
+	r := startWithKeys(t)
+	r.rules(t, "ok: ok 99/100", hits(1, "api_key", "ann"))
+	r.rules(t, "ok: ok 98/100", hits(1, "api_key", "ann"))
+	r.rules(t, "OVER: OVER 0/100", hits(150, "api_key", "ann"))
+	r.rules(t, "ok: ok 98/250", acme(0))
+	r.rules(t, "OVER: OVER 0/100", hits(50, "api_key", "ann")) // the key has nothing left
+	r.rules(t, "ok: ok 48/250", acme(0))
+	r.rules(t, "OVER: OVER 0/100", hits(10, "api_key", "ann")) // no request is waiting for its report
+	r.rules(t, "ok: ok 47/250", hits(1, "api_key", "bob"))
+	r.rules(t, "OVER: OVER 0/250", hits(60, "api_key", "bob"))
+	r.rules(t, "OVER: OVER 0/250", acme(0))
+}
+
+func TestAReportCountsOnceForAnOrganization(t *testing.T) {
+	r := startWithKeys(t)
+	r.rules(t, "ok: ok 99/100 ok 99/100", hits(1, "api_key", "ann"), acme(1))
+	r.limit(t, 0, hits(120, "api_key", "ann"), acme(120))
+	r.rules(t, "ok: ok 129/250", acme(0))
+
+	r.limit(t, 0, hits(1, "api_key", "tim")) // a dry run, which lets the organization count the report
+	r.limit(t, 0, hits(110, "api_key", "tim"))
+	r.rules(t, "ok: ok 18/250", acme(0))
+}
+
+func TestAnOrganizationCountsOnceAmongManyDescriptors(t *testing.T) {
+	r := startWithKeys(t)
+	all := []*commonv3.RateLimitDescriptor{acme(1), hits(1, "api_key", "ann")}
+	for i := range 20 {
+		all = append(all, hits(1, "api_key", fmt.Sprint("other", i)))
+	}
+	r.limit(t, 0, all...)
+	r.rules(t, "ok: ok 249/250", acme(0))
+	r.limit(t, 0, hits(1, "api_key", "ann"), hits(2, "api_key", "bob"), acme(10))
+	r.rules(t, "ok: ok 239/250 ok 1/100", acme(0), hits(99, "api_key", "other"))
+	r.rules(t, "ok: ok 98/100", hits(0, "api_key", "ann"))
+}
+
+func TestReportsOfAPIKeysTakeWhatIsLeft(t *testing.T) {
+	r := startWithKeys(t)
 	for cost, key := range []string{"a", "b"} {
 		r.limit(t, 0, hits(cost, "api_key", key))
 		r.rules(t, "OVER: ok OVER 0/100", descriptor("path", "/"), hits(500, "api_key", key))
@@ -108,39 +151,4 @@ func TestReportsOfAPIKeysTakeWhatIsLeftWithTheSetting(t *testing.T) {
 	r.authorize(t, nil, "x-api-key", "d") // no report follows a request of another service
 	r.rules(t, "OVER: OVER 99/100", hits(500, "api_key", "d"))
 	r.rules(t, "ok: ok 98/100", descriptor("api_key", "d"))
-
-	if strings.Contains(log.String(), keySetting) {
-		t.Errorf("the log asks for a setting that is on:\n%s", log)
-	}
-}
-
-func TestTheLogNamesTheSettingIfReportsOfAPIKeysAreRejected(t *testing.T) {
-	r, log := startWithKeys(t, "{}")
-	const key = "sk_live_secret"
-	wantWarnings := func(want int) {
-		t.Helper()
-		if got := strings.Count(log.String(), keySetting); got != want || strings.Contains(log.String(), key) {
-			t.Fatalf("%d warnings, want %d, and none with the key:\n%s", got, want, log)
-		}
-	}
-	requests := func(n int) {
-		for range n {
-			r.limit(t, 0, descriptor("api_key", key))
-			r.limit(t, 0, hits(500, "api_key", key))
-		}
-	}
-	for range 5 { // expensive requests are no reports
-		r.rules(t, "OVER: OVER 100/100", hits(500, "api_key", key))
-		r.wait(time.Second)
-	}
-	requests(2)
-	wantWarnings(0)
-	requests(1)
-	wantWarnings(1)
-	requests(10)
-	wantWarnings(1)
-	r.rules(t, "ok: ok 87/100", hits(0, "api_key", key))
-	r.wait(10 * time.Minute)
-	requests(3)
-	wantWarnings(2)
 }

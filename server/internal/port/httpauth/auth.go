@@ -127,7 +127,8 @@ func (s *Server) decideItem(ctx context.Context, requestID string, item decide.I
 	if err := checkUTF8(item.Tier); err != nil {
 		return decide.Result{}, err
 	}
-	return c.WithOrganization(item)
+	c.ForProxy()
+	return c.One(item)
 }
 
 // readRequest returns the parameters in the headers and the query. key is the API key. The error is one line for the caller. Even

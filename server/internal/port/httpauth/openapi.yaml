@@ -269,6 +269,7 @@ components:
         seek_lost_lease: {type: boolean, description: "Set to true if you repeat a call whose response was lost, only to get the lease ID and release it. Also set ttl_ms to 1000."}
         min_meters: {type: object, additionalProperties: {type: integer, minimum: 0}, description: "The smallest reservation that will do, by meter name. The node may then reserve less than meters asks for, and reports the amount in the meter's field fitted."}
         estimates: {type: object, properties: {names: {type: array, items: {type: string}}}, description: "The amounts that are estimates: names of meters, and requests for request_cost. By default all meters are estimates. With without_slot, request_cost is one too, unless it is 1 and the request has meters."}
+        key_only: {type: boolean, description: "Set to true to leave out the organization of a key that also has limits of its own, as for a penalty that concerns only this key."}
     AcquireAllRequest:
       type: object
       additionalProperties: false
