@@ -78,7 +78,8 @@ type Grant struct {
 	// Lease of the run's slot, which must be released. nil if the run was denied, and also if the fail policy let it
 	// pass without a decision: the methods of a nil *Lease do nothing. See also AcquireRequest.PairLease.
 	Lease *Lease
-	// InUse is how many runs the key has now, and Limit how many its tier allows.
+	// InUse is how many runs the key has now, and Limit how many its tier allows. If a run is granted
+	// with a Limit of 0, the tier has no concurrency limit.
 	InUse, Limit uint32
 	// RetryAfter is how long to wait before asking again. 0 does not mean now: the run was granted, or no wait is known
 	// to help (see Final). For ConcurrencyLimited it is a guess, as a run may end at any time.

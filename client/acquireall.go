@@ -52,7 +52,7 @@ func (g AllGrant) grant(i int) Grant {
 
 // standing returns what g is compared by.
 func (g Grant) standing() standing {
-	s := standing{g.Granted, g.Final(), g.RetryAfter, g.Decision.Remaining, g.Decision.Reset}
+	s := standing{g.Granted, g.Final(), g.RetryAfter, g.Decision.unitsLeft(), g.Decision.Reset}
 	if !g.Decision.Decided() { // the run asked for no units
 		s.remaining = math.MaxUint32
 	}
@@ -103,7 +103,7 @@ func (g AllGrant) SettleMeters(ctx context.Context, cost *uint32, used Meters) e
 	return orWrongUsage(errors.Join(append(errs, first.client.awaitCalls(ctx, calls...)...)...), cost, used)
 }
 
-// AcquireAll asks for a lease of each of several keys, such as those of an API key and of its organization. Either all
+// AcquireAll asks for a lease of each of several keys, such as those of an API key and of a route. Either all
 // are granted, each with its slot and units, or nothing is taken from any key. There may be 1 to 8 requests, each for
 // another key. Pass the result to Settle or Release when the work ends.
 //

@@ -27,8 +27,9 @@ func (d AllDecision) Decided() bool { return slices.ContainsFunc(d.Each, Decisio
 
 // Tightest returns the decision that the client of an API should see, as in the headers of a response. If the requests
 // were denied, that is the one of the key that refuses for longest. Otherwise it is the one of the key that has the
-// fewest units left, and of several such keys the one that takes longest to have more. Each of its Meters is chosen in the
-// same way, by itself, among all keys. WouldDeny is that of the first key that has one, and MaxBody is the smallest.
+// fewest units left, and of several such keys the one that takes longest to have more. A key without a limit on
+// requests comes last. Each of its Meters is chosen in the same way, by itself, among all keys. WouldDeny is that of the
+// first key that has one, and MaxBody is the smallest.
 // Without any decision, as after an error, it returns the zero Decision.
 func (d AllDecision) Tightest() Decision {
 	tightest := tightestOf(d.Each)
@@ -80,10 +81,10 @@ func (s standing) isTighterThan(other standing) bool {
 
 // standing returns what d is compared by.
 func (d Decision) standing() standing {
-	return standing{d.Allowed, d.Final(), d.RetryAfter, d.Remaining, d.Reset}
+	return standing{d.Allowed, d.Final(), d.RetryAfter, d.unitsLeft(), d.Reset}
 }
 
-// CheckAll asks whether the requests of several keys may all pass, such as those of an API key and of its organization.
+// CheckAll asks whether the requests of several keys may all pass, such as those of an API key and of a route.
 // All of them are counted, or none is. There may be 1 to 8 requests, each for another key.
 //
 // It blocks as long as [Client.Check], and its errors are the same. If the limiter does not decide, the client's

@@ -14,8 +14,8 @@ import (
 type Decision struct {
 	// Allowed says whether the request may pass. If so its cost was counted, unless Exactness is Undecided.
 	Allowed bool
-	// Limit is how many units may pass in a period. 0: not known, as for a key without a tier, or if nothing was
-	// decided.
+	// Limit is how many units may pass in a period. It is 0 if the key's tier doesn't limit requests, if the key
+	// has no tier, or if nothing was decided. Remaining is then 0 too, which doesn't mean that anything is used up.
 	Limit uint32
 	// Remaining is how many units would pass now, from 0 to Limit.
 	Remaining uint32
@@ -76,6 +76,19 @@ func (d Decision) Decided() bool { return d.Exactness != Undecided }
 // Final reports whether the request was denied and no wait is known to help, as when its cost is above the limit or its
 // key is revoked. The same request would only be denied again.
 func (d Decision) Final() bool { return d.Decided() && !d.Allowed && d.RetryAfter <= 0 }
+
+// unitsLeft returns Remaining, or noLimit if d has no limit on requests.
+func (d *Decision) unitsLeft() uint32 { return unitsLeft(d.Limit, d.Remaining) }
+
+// noLimit is more than any limit can have left.
+const noLimit = maxUnits + 1
+
+func unitsLeft(limit, remaining uint32) uint32 {
+	if limit == 0 {
+		return noLimit
+	}
+	return remaining
+}
 
 // A Subject says whether an API key or its organization is the cause of a denial. Pass it to
 // [contract.Explain] for a message that says so.

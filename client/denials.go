@@ -231,14 +231,11 @@ func (d *Decision) ageEarlyRetry(passed time.Duration) {
 	}
 }
 
-// leastLeft returns the smallest of d.Remaining, which counts even if d.Limit is 0, and the Remaining of each meter that has a
-// limit.
+// leastLeft returns the fewest units that the request windows or a meter have left, or noLimit.
 func (d *Decision) leastLeft() uint32 {
-	least := d.Remaining
+	least := d.unitsLeft()
 	for _, m := range d.Meters {
-		if m.Limit > 0 {
-			least = min(least, m.Remaining)
-		}
+		least = min(least, unitsLeft(m.Limit, m.Remaining))
 	}
 	return least
 }
@@ -285,8 +282,8 @@ func awaitProbe(ctx context.Context, find func(now time.Time) *denial, limit *ti
 // the others are denied too. If few units are left, one of the others becomes the next probe. Otherwise all of them ask the
 // limiter.
 func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time) {
-	allowed := answer.Decided() && answer.Allowed                                 // and not only by the fail policy
-	tookLast := answer.Meters == nil && answer.Remaining == 0 && answer.Reset > 0 // a shadow tier has no Reset then
+	allowed := answer.Decided() && answer.Allowed                                   // and not only by the fail policy
+	tookLast := answer.Meters == nil && answer.unitsLeft() == 0 && answer.Reset > 0 // a shadow tier has no Reset then
 	// Only a node can say which quota is used up, or whether reservations are still in the way.
 	knowsDenial := answer.ResetAt.IsZero() && probe.decision.EarlyRetryAfter == 0
 	var next *denial

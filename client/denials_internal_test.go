@@ -16,7 +16,7 @@ func TestShadowTierDeniesNobody(t *testing.T) {
 		"no room":  {time.Minute, true},
 	} {
 		d, r, now := newDenials(), &CheckRequest{Key: "k"}, time.Now()
-		d.noteDecision(r, &Decision{Reason: RateLimited, RetryAfter: time.Millisecond, Reset: time.Millisecond, Exactness: Exact}, now)
+		d.noteDecision(r, &Decision{Limit: 10, Reason: RateLimited, RetryAfter: time.Millisecond, Reset: time.Millisecond, Exactness: Exact}, now)
 		asked := now.Add(2 * time.Millisecond)
 		probe := d.find(r, asked)
 		if probe == nil {
@@ -26,6 +26,25 @@ func TestShadowTierDeniesNobody(t *testing.T) {
 		if denied := d.find(r, asked).isFresh(asked); denied != test.denies {
 			t.Errorf("%s: denied %v, want %v", what, denied, test.denies)
 		}
+	}
+}
+
+// After an upgrade to a plan without request windows, Remaining is 0, but callers needn't take turns.
+func TestNoLimitEndsADenial(t *testing.T) {
+	cache, r, now := newDenials(), &CheckRequest{Key: "k"}, time.Now()
+	cache.noteDecision(r, &Decision{Limit: 10, Reason: RateLimited, RetryAfter: time.Hour, Reset: time.Hour, Exactness: Exact}, now)
+	cache.endProbe(cache.find(r, now), &Decision{Allowed: true, Exactness: Exact}, now, now)
+	if cache.find(r, now) != nil {
+		t.Error("the next caller is still a probe")
+	}
+
+	metered := &CheckRequest{Key: "k", Meters: Meter("search", 1)}
+	cache.noteDecision(metered, &Decision{
+		Reason: RateLimited, RetryAfter: time.Minute, Exactness: Exact, DeniedBy: "search",
+		Meters: map[string]MeterState{"search": {Limit: 3, Reason: RateLimited, RetryAfter: time.Minute}},
+	}, time.Now())
+	if d, ok := cache.findLasting(r, Meters{}, time.Now()); ok {
+		t.Errorf("the windows of the old plan would deny the key in an outage: %+v", d)
 	}
 }
 

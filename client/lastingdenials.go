@@ -68,9 +68,13 @@ func (e *lastingDenial) denies(r *CheckRequest, minimums Meters, now time.Time) 
 
 // isRefutedBy reports whether d, the decision about r, shows that e's limit has room.
 func (e *lastingDenial) isRefutedBy(r *CheckRequest, d *Decision) bool {
-	left := d.Remaining
+	limit, left, reported := d.Limit, d.Remaining, true
 	if e.meter != "" {
-		left = d.Meters[e.meter].Remaining
+		m, named := d.Meters[e.meter]
+		limit, left, reported = m.Limit, m.Remaining, named
+	}
+	if reported && (d.Allowed || d.Reason == RateLimited) { // other denials may come without any numbers
+		left = unitsLeft(limit, left)
 	}
 	return d.Allowed && e.covers(r) || left >= e.units && e.hasLimitsOf(r)
 }

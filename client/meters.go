@@ -19,9 +19,9 @@ import (
 //
 //	client.Meter("tokens", 2000).And(client.Meter("search", 1))
 //
-// A request may name 8 meters. It takes its cost and all of them, or nothing. A tier that lacks a meter does not limit
-// it; a name that neither the policy nor the request's Limits have is an error of the call. Meters may be compared by ==.
-// The zero value names none.
+// A request may name 8 meters. It takes its cost and all of them, or nothing. A meter that is none in the key's plan
+// denies the request with NotInPlan. A name that neither the policy nor the request's Limits have is an error of the call.
+// Meters may be compared by ==. The zero value names none.
 type Meters struct {
 	text string // sorted by name: "search=1;tokens=2000"
 }
@@ -174,7 +174,7 @@ func (m Meters) fitted(d *Decision) Meters {
 // A MeterState is one meter of a key, after a request that named it. If the meter has several windows, the numbers are
 // those of the window that leaves the fewest units.
 type MeterState struct {
-	Limit      uint32        // units that may pass in a period; 0: the tier does not limit this meter, and all else is zero
+	Limit      uint32        // units that may pass in a period; 0: the meter is unlimited, or Reason is NotInPlan
 	Remaining  uint32        // units that the meter would let pass now
 	Reset      time.Duration // how long until Remaining grows; if the meter denies, until the request would pass
 	RetryAfter time.Duration // how long this meter alone makes the request wait; 0: not at all, or no wait helps
@@ -212,11 +212,8 @@ func readMeters(meters map[string]*sluicev1.MeterState) map[string]MeterState {
 
 // standing returns what m is compared by.
 func (m MeterState) standing() standing {
-	if m.Limit == 0 {
-		return standing{allowed: true, remaining: math.MaxUint32}
-	}
 	allowed := m.Reason == NotDenied
-	return standing{allowed, !allowed && m.RetryAfter <= 0, m.RetryAfter, m.Remaining, m.Reset}
+	return standing{allowed, !allowed && m.RetryAfter <= 0, m.RetryAfter, unitsLeft(m.Limit, m.Remaining), m.Reset}
 }
 
 // addTighter puts each of meters into tightest, unless that has one of the same name that limits at least as much. It

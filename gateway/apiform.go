@@ -180,7 +180,7 @@ func (f *foreignAPI) setLimits(h http.Header, limits admit.Limits, windows []cli
 		f.rule.API.SetLimit(h, "tokens", m.Limit, m.Remaining, m.Reset, m.Origin(now))
 	}
 	r := limits.Requests
-	if m := tightestMeter(limits, f.model.Requests); m != nil && m.Limit > 0 && m.Remaining < r.Remaining {
+	if m := tightestMeter(limits, f.model.Requests); m != nil && (r.Limit == 0 || m.Remaining < r.Remaining) {
 		r, windows = m.Numbers, nil
 	}
 	if r.Limit == 0 {
@@ -200,7 +200,7 @@ func (f *foreignAPI) setLimits(h http.Header, limits admit.Limits, windows []cli
 // tightestMeter returns the meter that has the fewest units left among those with these names, or nil.
 func tightestMeter(limits admit.Limits, names ...string) (tightest *admit.MeterLimit) {
 	for i, m := range limits.Meters {
-		if slices.Contains(names, m.Name) && (tightest == nil || m.Remaining < tightest.Remaining) {
+		if m.Limit > 0 && slices.Contains(names, m.Name) && (tightest == nil || m.Remaining < tightest.Remaining) {
 			tightest = &limits.Meters[i]
 		}
 	}

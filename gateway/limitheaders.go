@@ -17,9 +17,11 @@ func shownLimits(p *policy.Policy, anonymous config.AnonymousTier) map[string]ui
 	if p.BuiltIn() {
 		return nil
 	}
-	limits := map[string]uint32{"": cmp.Or(p.DefaultTier(), p.Tiers()[0]).Limit(), anonymous.Local.Name(): anonymous.Local.Limit()}
+	limits := map[string]uint32{
+		"": cmp.Or(p.DefaultTier(), p.Tiers()[0]).ShownLimit(), anonymous.Local.Name(): anonymous.Local.ShownLimit(),
+	}
 	for _, t := range p.Tiers() {
-		limits[t.Name()] = t.Limit()
+		limits[t.Name()] = t.ShownLimit()
 	}
 	return limits
 }
@@ -28,8 +30,8 @@ func shownLimits(p *policy.Policy, anonymous config.AnonymousTier) map[string]ui
 func numbersToShow(r *rules, m *match, verdict *admit.Verdict, now time.Time) admit.Limits {
 	c, known := &m.caller, r.known
 	limit := r.limits[c.TierName]
-	if c.countedHere || c.IsLookedUp() && c.Tier != nil { // it may have limits instead of one of the policy's tiers
-		limit = c.Tier.Limit()
+	if c.countedHere || c.IsKnown() && c.Tier != nil { // it may have limits instead of one of the policy's tiers
+		limit = c.Tier.ShownLimit()
 	}
 	if c.IsUnverified() || c.judgedByAddress { // a flood of invented keys must not push out the numbers of customers
 		known = nil
@@ -38,7 +40,11 @@ func numbersToShow(r *rules, m *match, verdict *admit.Verdict, now time.Time) ad
 		known = nil
 	}
 	own := m.own()
-	return known.Limits(own.Key, own.Organization, limit, verdict, now)
+	limits := known.Limits(own.Key, own.Organization, limit, verdict, now)
+	if verdict.Reason == client.KeySuspended && limits.Plain.Limit == 0 { // the gateway has denied it without a call
+		limits.Plain.Limit, limits.Requests.Limit = limit, limit
+	}
+	return limits
 }
 
 // limitHeaders returns the headers about limits that replace any of the upstream's: those about

@@ -26,6 +26,8 @@ func (v *Verdict) Denier() Denier {
 	switch v.Reason {
 	case client.ConcurrencyLimited:
 		denier.Window.Limit = v.slots
+	case client.NotInPlan:
+		denier.Unit = d.DeniedBy
 	case client.RateLimited, client.CostExceedsLimit:
 		denier.Unit = cmp.Or(d.DeniedBy, contract.Requests)
 		state, ok := d.Meters[denier.Unit]

@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"net/http"
@@ -42,7 +43,8 @@ func (l *Numbers) Origin(now time.Time) time.Time {
 
 // Limits are the numbers for the rate-limit headers of a response.
 type Limits struct {
-	Requests Numbers
+	Plain    Numbers      // for the headers without a meter's name: see contract.Plain. Zero if there are none
+	Requests Numbers      // zero if requests aren't limited, or if the limit is unknown
 	Meters   []MeterLimit // of the meters that the request named and that have a limit
 	denied   bool
 }
@@ -64,29 +66,51 @@ func (l *LastKnown) Limits(key, organization string, limit uint32, v *Verdict, n
 		id = counter{organization: organization}
 	}
 	limits := Limits{Requests: l.numbers(id, limit, v.Decision, now), denied: !v.Allowed}
+	limits.Plain = limits.Requests
+	plain := contract.Plain{HasWindows: limits.Requests.Limit > 0, DeniedBy: v.Decision.DeniedBy}
 	named := v.meters
 	for i := range v.checks {
 		named = named.And(v.checks[i].Meters)
 	}
-	for name := range named.All() {
+	for name, units := range named.All() {
 		state := v.Decision.Meters[name]
+		id.meter = name
+		numbers := l.numbers(id, 0, v.decisionOf(state), now)
 		if v.Decided && state.Limit == 0 {
 			continue
 		}
-		d := client.Decision{Limit: state.Limit, Remaining: state.Remaining, Reset: state.Reset, ResetAt: state.ResetAt, Exactness: v.Decision.Exactness}
-		id.meter = name
-		numbers := l.numbers(id, 0, d, now)
 		limits.Meters = append(limits.Meters, MeterLimit{numbers, name, state.Reason != client.NotDenied})
+		if plain.Prefers(name, units, numbers.RateLimit) {
+			limits.Plain = numbers
+		}
+	}
+	if v.lock > 0 {
+		limits.Plain = v.lockedNumbers(limits.Plain)
 	}
 	return limits
 }
 
+// decisionOf returns the state of one of v's meters as a decision.
+func (v *Verdict) decisionOf(m client.MeterState) client.Decision {
+	return client.Decision{
+		Limit: m.Limit, Remaining: m.Remaining, Reset: m.Reset, ResetAt: m.ResetAt, Reason: v.Reason, Exactness: v.Decision.Exactness,
+	}
+}
+
+// lockedNumbers returns the plain numbers for a client that a Lockout blocks, in place of shown. The lockout's meter
+// is not among those that the request named, and its lock may outlast the limit that has denied the request.
+func (v *Verdict) lockedNumbers(shown Numbers) Numbers {
+	d := &v.Decision
+	limit := cmp.Or(d.Meters[d.DeniedBy].Limit, shown.Limit)
+	return Numbers{contract.RateLimit{Limit: limit, Reset: d.Reset}, d.ResetAt}
+}
+
 // Set sets the headers in h, and returns the names of those about meters. Where an outer middleware
-// has set tighter numbers, they stay unless this limit denies the request. If the request limit is
-// unknown, its headers are left out.
+// has set tighter numbers, they stay unless this limit denies the request. A limit that is absent or
+// unknown gets no headers.
 func (l *Limits) Set(h http.Header, now time.Time) (meterHeaders []string) {
-	if l.Requests.Limit > 0 && (l.denied || !showsTighter(h, "X-Ratelimit-Remaining", "X-Ratelimit-Reset", l.Requests, now)) {
-		l.Requests.Set(h, l.Requests.Origin(now))
+	if l.Plain.Limit > 0 && (l.denied || !showsTighter(h, "X-Ratelimit-Remaining", "X-Ratelimit-Reset", l.Plain, now)) {
+		l.Plain.Set(h, l.Plain.Origin(now))
 	}
 	for _, m := range l.Meters {
 		limit, remaining, reset := contract.MeterHeaders(m.Name)

@@ -29,7 +29,7 @@ type LastKnown struct {
 type counter struct{ key, organization, meter string }
 
 type known struct {
-	limit, remaining uint32
+	limit, remaining uint32 // both 0 if there is no limit
 	reset            time.Time
 }
 
@@ -38,16 +38,22 @@ func NewLastKnown(size int) *LastKnown {
 	return &LastKnown{seed: maphash.MakeSeed(), half: size / 2, recent: map[uint64]known{}}
 }
 
-// numbers returns the numbers of d, and remembers them. If d has none, it returns the last that
-// are known about key, or else limit.
+// numbers returns the numbers of d, and remembers them, or that there is no limit. Without a decision
+// it returns the last that are known about key, or else limit. A key without a known plan gets limit too.
 func (l *LastKnown) numbers(key counter, limit uint32, d client.Decision, now time.Time) Numbers {
-	if d.Decided() && d.Limit > 0 {
+	switch {
+	case !d.Decided():
+	case d.Limit > 0:
 		n := Numbers{contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}, d.ResetAt}
 		l.keep(key, known{d.Limit, d.Remaining, n.Origin(now).Add(d.Reset)})
 		return n
-	}
-	if d.Decided() && !d.Allowed {
+	case d.Reason == client.KeyUnknown || d.Reason == client.KeyRevoked || d.Reason == client.LookupPending:
 		return Numbers{Limit: limit}
+	case d.Reason == client.KeySuspended || d.Reason == client.TableFull: // these say nothing about the plan
+		return Numbers{}
+	default:
+		l.keep(key, known{})
+		return Numbers{}
 	}
 	k, ok := l.find(key)
 	if !ok {

@@ -65,6 +65,16 @@ func TestLastKnown(t *testing.T) {
 	}
 }
 
+func TestAnAbsentLimitReplacesOlderNumbers(t *testing.T) {
+	known, now := admit.NewLastKnown(2), time.Now()
+	rateLimit(known, "a", 10, client.Decision{Allowed: true, Limit: 60, Remaining: 41, Exactness: client.Exact}, now)
+	for _, d := range []client.Decision{{Allowed: true, Exactness: client.Exact}, {Allowed: true}} {
+		if got := rateLimit(known, "a", 10, d, now); got != (contract.RateLimit{}) {
+			t.Errorf("decided %v: %+v, want no numbers", d.Decided(), got)
+		}
+	}
+}
+
 func TestLastKnownHoldsNoKey(t *testing.T) {
 	known := admit.NewLastKnown(2)
 	rateLimit(known, "sk_live_secret", 1, client.Decision{Limit: 1, Exactness: client.Exact}, time.Now())

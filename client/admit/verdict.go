@@ -60,6 +60,8 @@ func (v *Verdict) Refusal() (e contract.Error, wait time.Duration, refused bool)
 		return e, 0, false
 	case v.LockedOut:
 		return contract.Error{Code: contract.RateLimitExceeded, Message: lockedOutMessage}, v.RetryAfter, true
+	case v.anonymous && v.Reason == client.NotInPlan:
+		return contract.Error{Code: contract.Forbidden, Message: "Requests without an API key can't use " + v.Decision.DeniedBy + "."}, 0, true
 	}
 	switch tokens := v.tokens.of(v.Decision.DeniedBy); {
 	case len(v.tokens) == 0:

@@ -16,7 +16,8 @@
 // Everything is allowed until the test says otherwise:
 //
 //   - [Limiter.Deny] and [Limiter.Refuse] deny everything of a key. [Limiter.Limit], [Limiter.LimitMeter] and
-//     [Limiter.LimitRuns] count, and deny what is above the limit. [Limiter.Allow] takes all of that back.
+//     [Limiter.LimitRuns] count, and deny what is above the limit. [Limiter.ExcludeMeter] takes a meter out of a
+//     key's plan. [Limiter.Allow] takes all of that back.
 //   - [Limiter.Lose] ends the lease of a run, and [Limiter.LoseRuns] those of all runs of a key.
 //   - [Limiter.SetDown] begins and ends an outage, and [Limiter.SetDelay] makes answers slow.
 //   - [Limiter.Requests] returns what clients have asked about, [Limiter.Runs] the runs that have a slot, and

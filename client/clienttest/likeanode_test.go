@@ -27,11 +27,11 @@ func startNode(t *testing.T) *client.Client {
 	t.Helper()
 	rules := `
 tiers:
-  free:       {windows: [{limit: 10}], concurrent: 2}
-  pro:        {windows: [{limit: 60}], concurrent: 10}
-  enterprise: {windows: [{limit: 600}], concurrent: 50}
+  free:       {windows: [{limit: 10}], concurrent: 2, meters: &unmetered {tokens: unlimited, search: unlimited}}
+  pro:        {windows: [{limit: 60}], concurrent: 10, meters: *unmetered}
+  enterprise: {windows: [{limit: 600}], concurrent: 50, meters: *unmetered}
   metered:    {windows: [{limit: 10}], concurrent: 2, meters: {tokens: [{limit: 1000}], search: [{limit: 2}]}}
-  monthly:    {windows: [{limit: 1000, per: calendar_month}], concurrent: 2, meters: {tokens: [{limit: 9000, per: calendar_month}]}}
+  monthly:    {windows: [{limit: 1000, per: calendar_month}], concurrent: 2, meters: {tokens: [{limit: 9000, per: calendar_month}], search: unlimited}}
 organizations:
   org_17: {tier: monthly, renews_on: 17}
 call_limits: {}

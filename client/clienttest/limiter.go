@@ -101,7 +101,7 @@ func (l *Limiter) Client(opts ...client.Option) *client.Client {
 	return c
 }
 
-// Allow allows all requests and runs of key again: it takes back Deny, Refuse, Limit, LimitMeter and LimitRuns.
+// Allow allows all requests and runs of key again: it takes back Deny, Refuse, Limit, LimitMeter, ExcludeMeter and LimitRuns.
 func (l *Limiter) Allow(key string) {
 	l.t.Helper()
 	l.change(key, func(r *rules) { *r = rules{} })
@@ -128,6 +128,9 @@ func (l *Limiter) Refuse(key string, reason client.Reason) {
 	switch reason {
 	case client.NotDenied, client.RateLimited, client.ConcurrencyLimited:
 		l.t.Errorf("clienttest: %v is no reason to refuse a key: see Allow, Deny and LimitRuns", reason)
+		return
+	case client.NotInPlan:
+		l.t.Errorf("clienttest: %v denies a meter, not a key: see ExcludeMeter", reason)
 		return
 	}
 	var wait time.Duration
@@ -162,6 +165,18 @@ func (l *Limiter) LimitMeter(key, meter string, units uint32) {
 		l.change(key, func(*rules) {}) // for logUnusedKeys
 		l.fake.LimitMeter(key, meter, units)
 	}
+}
+
+// ExcludeMeter denies each request of key that names the meter with client.NotInPlan, as if the meter were none in the
+// key's plan. Other requests still pass.
+func (l *Limiter) ExcludeMeter(key, meter string) {
+	l.t.Helper()
+	if err := contract.CheckMeterName(meter); err != nil {
+		l.t.Errorf("clienttest: %v", err)
+		return
+	}
+	l.change(key, func(*rules) {}) // for logUnusedKeys
+	l.fake.ExcludeMeter(key, meter)
 }
 
 // MeterUsed returns how many units of a meter are counted for key since the test began, or since LimitMeter: what

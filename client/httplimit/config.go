@@ -88,13 +88,13 @@ type Config struct {
 	// 0: no cap.
 	MaxAnswerReservation uint32
 
-	// Also returns further keys whose limits a request must fit, such as that of the organization which its API key
-	// belongs to, or one for the route: the request passes and counts for all, or for none. A run takes a slot of each key,
+	// Also returns further keys whose limits a request must fit, such as one for the route: the request passes and
+	// counts for all, or for none. The nodes add the key's organization by themselves. A run takes a slot of each key,
 	// so the tier of each must allow runs. If a Cost is nil, it is that of the request, also after [SetCost]. Any other
 	// Cost stays as it is. In the same way a key without Meters has those of the request and of Usage, also after
 	// [SetMeter]. Also is called if Key returned no error. nil: there are none.
 	//
-	// The request's lease also stands for the first key with the tier @organization that has no Cost or Meters of its
+	// The request's lease also stands for the key's organization, unless Also names that with a Cost or Meters of its
 	// own. If the run goes on after the handler has returned, that organization keeps its slot and is charged what the
 	// worker settles. The slots of all other keys come free when the handler returns.
 	Also func(*http.Request) []client.CheckRequest
@@ -112,7 +112,7 @@ type Config struct {
 
 	// Limits are what X-RateLimit-Limit says about a key as long as no decision about it is known, by tier. The entry
 	// "" is required and stands for all other tiers. They limit nothing: the limiter's policy does. nil: 10, and 60 for
-	// pro and 600 for enterprise.
+	// pro and 600 for enterprise. A limit of 0 leaves the headers out.
 	Limits map[string]uint32
 
 	// Log gets failures, and never a key: each kind every 10 seconds at most, with the number of times and the details of

@@ -16,8 +16,9 @@
 //
 // # What clients see
 //
-// Every response has the headers X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset and X-Request-Id. A
-// refusal is a JSON error, as package limiter/contract describes it, and has Retry-After if waiting helps.
+// Every response has the header X-Request-Id. It also has X-RateLimit-Limit, X-RateLimit-Remaining and X-RateLimit-Reset,
+// unless the key's plan has no limit for the request: [contract.Plain] says which limit they describe.
+// A refusal is a JSON error, as package limiter/contract describes it, and has Retry-After if waiting helps.
 // A wait above 120 seconds also has X-Should-Retry: false. [Config].Refuse can write another body.
 // A gRPC or gRPC-Web call gets the error as a gRPC status, such as RESOURCE_EXHAUSTED.
 //

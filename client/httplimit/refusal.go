@@ -30,8 +30,9 @@ func (m *middleware) refuseKey(w *reply.Writer, r *http.Request, tier string, er
 	} else if _, known := contract.Lookup(e.Code); !known {
 		m.warn(r, "Config.Key returned an unknown error code, so the request was rejected with internal_error", nil, "code", e.Code)
 	}
-	limit := m.limit(tier)
-	contract.RateLimit{Limit: limit, Remaining: limit}.Set(w.Header(), time.Now())
+	if limit := m.limit(tier); limit > 0 {
+		contract.RateLimit{Limit: limit, Remaining: limit}.Set(w.Header(), time.Now())
+	}
 	m.refuse(w, r, e, 0)
 }
 

@@ -62,6 +62,10 @@ func (c *Cause) message(code Code) string {
 	switch {
 	case reason == "RATE_LIMITED" && c.Quota.Period != "":
 		return c.Quota.message(who, cmp.Or(c.DeniedBy, Requests))
+	case reason == "NOT_IN_PLAN" && c.Subject == OrganizationSubject:
+		return "The plan of this API key's organization doesn't include " + cmp.Or(c.DeniedBy, "this kind of request") + "."
+	case reason == "NOT_IN_PLAN" && c.DeniedBy != "":
+		return "The plan of this API key doesn't include " + c.DeniedBy + "."
 	case c.Subject == NoSubject:
 	case reason == "RATE_LIMITED" && (c.DeniedBy == "" || c.DeniedBy == Requests):
 		return who + " has reached its rate limit. Please wait a moment and try again."

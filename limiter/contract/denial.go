@@ -23,6 +23,8 @@ func Denial(reason string) Error {
 		}
 	case "COST_EXCEEDS_LIMIT":
 		return Error{Code: ValidationError, Message: "/cost: this request costs more than the tier's limit, so it can never pass."}
+	case "NOT_IN_PLAN":
+		return Error{Code: Forbidden, Message: "The plan of this API key doesn't include this kind of request."}
 	case "KEY_UNKNOWN", "KEY_REVOKED":
 		return Error{Code: InvalidAPIKey}
 	case "KEY_SUSPENDED":

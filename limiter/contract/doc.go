@@ -24,7 +24,7 @@
 //     [Catalogue], [Lookup].
 //   - The body of an error response: [WriteError] writes it, [ParseBody] recognizes it.
 //   - The answer for a task that failed after its request was answered: [FailedTask].
-//   - The headers of a decision: [RateLimit].
+//   - The headers of a decision: [RateLimit], and [Plain] for the limit that they describe.
 //   - Meters, which a key has beside its requests: [CheckMeterName], [ParseCost], [RateLimit.SetMeter].
 //   - The API key of a request: [KeyOf], [APIKey].
 //

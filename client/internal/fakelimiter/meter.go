@@ -18,6 +18,15 @@ type meterID struct{ key, name string }
 type meter struct {
 	limit uint32 // that LimitMeter has set; 0: that of Limiter.Meters
 	used  uint32
+
+	excluded bool // the key's plan doesn't include the meter
+}
+
+// ExcludeMeter denies each request of key that names the meter, as a plan does in which it is none.
+func (f *Limiter) ExcludeMeter(key, name string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.meters[meterID{key, name}] = meter{excluded: true}
 }
 
 // LimitMeter gives one key a limit of its own for a meter, and forgets what the key has used of it.
@@ -27,7 +36,7 @@ func (f *Limiter) LimitMeter(key, name string, units uint32) {
 	f.meters[meterID{key, name}] = meter{limit: units}
 }
 
-// UnlimitMeters takes back each LimitMeter of key. What the key has used stays counted. It locks f.mu.
+// UnlimitMeters takes back each LimitMeter and ExcludeMeter of key. What the key has used stays counted. It locks f.mu.
 func (f *Limiter) UnlimitMeters(key string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -82,7 +91,7 @@ func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, minimums map[strin
 		}
 		d.Meters[name] = m
 		longer := d.RetryAfterMs != nil && (m.RetryAfterMs == nil || m.GetRetryAfterMs() > d.GetRetryAfterMs())
-		if m.GetReason() != 0 && (d.GetDeniedBy() == "" || longer) {
+		if m.GetReason() != 0 && (d.GetDeniedBy() == "" || longer || m.GetReason() == sluicev1.Reason_REASON_NOT_IN_PLAN) {
 			d.Allowed, d.Reason, d.RetryAfterMs, d.DeniedBy = false, m.GetReason(), m.RetryAfterMs, name
 		}
 	}
@@ -134,6 +143,9 @@ func fittedMeters(meters map[string]uint32, d *sluicev1.Decision) map[string]uin
 // A flexible amount is lowered as far as least, by the rule of AcquireRequest.min_meters. f.mu must be locked.
 func (f *Limiter) meterStateLocked(key, name string, units, least uint32, flexible bool) *sluicev1.MeterState {
 	m := f.meters[meterID{key, name}]
+	if m.excluded {
+		return &sluicev1.MeterState{Reason: sluicev1.Reason_REASON_NOT_IN_PLAN}
+	}
 	limit := cmp.Or(m.limit, f.Meters[name])
 	s := &sluicev1.MeterState{Limit: limit, Remaining: limit - min(m.used, limit)}
 	if s.GetRemaining() < limit {

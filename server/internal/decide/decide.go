@@ -287,7 +287,7 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if it.refused == limiter.ReasonNone {
 		c.resolver.describeTier(it, r)
 	}
-	if it.refused == limiter.ReasonNone && (r.Limit == limiter.MaxLimit || r.Windows != nil || r.Meters != nil || r.Lease != nil) {
+	if it.refused == limiter.ReasonNone && item.Rule == nil && (r.Limit == limiter.MaxLimit || r.Windows != nil || r.Meters != nil || r.Lease != nil) {
 		r.hideAbsentLimits(it.tier)
 	}
 	r.DecidedAt = by.wall.UnixNano()

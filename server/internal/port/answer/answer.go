@@ -34,11 +34,29 @@ type Headers struct {
 	Fields  bool // also RateLimit and RateLimit-Policy of the IETF's draft, for checks that have their windows
 }
 
-// Append appends X-RateLimit-*, also those of meters, and Retry-After as r says. If no window was consulted, as for an unknown
-// key, there are no X-RateLimit-*. It returns the longer list. r.Err must be nil. With w.Fields a check that has r.Windows also
-// gets the IETF's headers.
+// PlainMeter returns the meter that the plain X-RateLimit-* headers of r describe. It returns nil if
+// they describe the request windows, or nothing.
+func PlainMeter(r *decide.Result) (shown *limiter.Meter) {
+	if len(r.Meters) == 0 {
+		return nil
+	}
+	plain := contract.Plain{HasWindows: r.Limit > 0, DeniedBy: r.DeniedBy()}
+	for i := range r.Meters {
+		m := &r.Meters[i]
+		if plain.Prefers(m.Name, uint32(m.Cost), contract.RateLimit{Limit: m.Limit, Remaining: m.Remaining, Reset: m.Reset}) {
+			shown = m
+		}
+	}
+	return shown
+}
+
+// Append appends X-RateLimit-*, also those of meters, and Retry-After as r says. A limit that the key doesn't have gets
+// no headers. It returns the longer list. r.Err must be nil. With w.Fields a check that has r.Windows also gets the
+// IETF's headers.
 func (w Headers) Append(to []Header, r *decide.Result) []Header {
-	if r.Limit > 0 {
+	if m := PlainMeter(r); m != nil {
+		to = appendNumbers(to, m.Limit, m.Remaining, r.ResetUnixOf(m))
+	} else if r.Limit > 0 {
 		to = appendNumbers(to, r.Limit, r.Remaining, r.ResetUnix)
 	}
 	for i := range r.Meters {
@@ -72,14 +90,14 @@ func (w Headers) AppendWindow(to []Header, of limiter.WindowState) []Header {
 	return appendWait(to, of.RetryAfter)
 }
 
-// ForClient appends all headers that the API's client gets with r, the defaults if no window was consulted. It also returns the
+// ForClient appends all headers that the API's client gets with r, the defaults if the key has no known plan. It also returns the
 // error that the client gets, which has no Code if the request may pass. r.Err must be nil.
 func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial contract.Error) {
-	if r.Limit == 0 {
+	passes, why, _ := r.Verdict()
+	if r.Limit == 0 && lacksPlan(why) && PlainMeter(r) == nil {
 		to = w.AppendDefaults(to)
 	}
 	to = w.Append(to, r)
-	passes, why, _ := r.Verdict()
 	if passes {
 		return to, denial
 	}
@@ -91,6 +109,12 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 		to = appendWait(to, contract.UnavailableRetryAfter(rand.Float64()))
 	}
 	return to, denial
+}
+
+// lacksPlan reports whether a key that is denied for this reason may have no plan. For any other key, a
+// limit of 0 means that its plan doesn't limit requests.
+func lacksPlan(why limiter.Reason) bool {
+	return why == limiter.ReasonKeyUnknown || why == limiter.ReasonKeyRevoked || why == limiter.ReasonLookupPending
 }
 
 // WouldDeny describes a would-be denial for a proxy's access log, without spaces or quotes:

@@ -76,17 +76,31 @@ func (d *descriptorStatus) set(r *decide.Result) *envoyv1.DescriptorStatus {
 		d.status = envoyv1.DescriptorStatus{Code: envoyv1.Code_CODE_OK}
 		return &d.status
 	}
-	d.reset.Seconds, d.reset.Nanos = int64(r.Reset/time.Second), int32(r.Reset%time.Second)
-	d.status = envoyv1.DescriptorStatus{Code: limitCode(r.Allowed), LimitRemaining: r.Remaining, DurationUntilReset: &d.reset}
-	if r.Limit > 0 {
-		unit, times := unitsOf(r.Per)
-		d.limit = envoyv1.RateLimit{RequestsPerUnit: r.Limit, Unit: unit}
+	shown, per := &r.Decision, r.Per
+	if m := answer.PlainMeter(r); m != nil { // Envoy can make the plain headers from the statuses
+		shown, per = &m.Decision, periodOf(m)
+	}
+	d.reset.Seconds, d.reset.Nanos = int64(shown.Reset/time.Second), int32(shown.Reset%time.Second)
+	d.status = envoyv1.DescriptorStatus{Code: limitCode(r.Allowed), LimitRemaining: shown.Remaining, DurationUntilReset: &d.reset}
+	if shown.Limit > 0 {
+		unit, times := unitsOf(per)
+		d.limit = envoyv1.RateLimit{RequestsPerUnit: shown.Limit, Unit: unit}
 		if times > 1 {
 			d.limit.UnitMultiplier = wrapperspb.UInt32(times)
 		}
 		d.status.CurrentLimit = &d.limit
 	}
 	return &d.status
+}
+
+// periodOf returns the period of the window whose numbers m has, or 0 if m doesn't list its windows.
+func periodOf(m *limiter.Meter) time.Duration {
+	for _, w := range m.Windows {
+		if w.Limit == m.Limit && w.Remaining == m.Remaining {
+			return w.Per
+		}
+	}
+	return 0
 }
 
 func limitCode(allowed bool) envoyv1.Code {
@@ -127,7 +141,7 @@ func unitsOf(per time.Duration) (_ envoyv1.Unit, times uint32) {
 // descriptors, nil for one without a key, and is not changed.
 func withLongestWait(strictest decide.Result, all []*decide.Result) decide.Result {
 	for _, r := range all {
-		if r != nil && !strictest.Allowed && r.Allowed && r.Remaining == 0 && r.Reset > waitOf(&strictest) {
+		if r != nil && !strictest.Allowed && r.Allowed && r.Limit > 0 && r.Remaining == 0 && r.Reset > waitOf(&strictest) {
 			why := strictest.Reason
 			strictest = *r
 			strictest.Allowed, strictest.Reason, strictest.RetryAfter = false, why, r.Reset

@@ -179,6 +179,7 @@ func TestTheCostOfARouteNamesMeters(t *testing.T) {
 	r := start(t, func(c *server.Config) { c.Policy = p })
 	const numbers = "x-ratelimit-limit=5 x-ratelimit-limit-tokens=100 x-ratelimit-remaining=3 x-ratelimit-remaining-tokens=40 " +
 		"x-ratelimit-reset=1800000060 x-ratelimit-reset-tokens=1800000060 x-request-id=id"
+	ofDenial := strings.NewReplacer("limit=5", "limit=100", "remaining=3", "remaining=40").Replace(numbers) // the meter's
 	for key, lease := range map[string]string{"of a check": "0", "of a run": "1"} {
 		route, headers := map[string]string{"cost": "2;tokens=60", "lease": lease}, []string{"x-api-key", strings.ReplaceAll(key, " ", "-"), "x-request-id", "id"}
 		if got := headerLine(r.authorize(t, route, headers...).GetOkResponse().GetResponseHeadersToAdd()); got != numbers+private {
@@ -186,7 +187,7 @@ func TestTheCostOfARouteNamesMeters(t *testing.T) {
 		}
 		no := r.authorize(t, route, headers...).GetDeniedResponse()
 		wait := map[string]string{"0": "60", "1": "(1[0-9]|20)"}[lease] // a run only reserves its tokens
-		if no.GetStatus().GetCode() != 429 || !regexp.MustCompile("retry-after="+wait+" "+numbers+"$").MatchString(headerLine(no.GetHeaders())) {
+		if no.GetStatus().GetCode() != 429 || !regexp.MustCompile("retry-after="+wait+" "+ofDenial+"$").MatchString(headerLine(no.GetHeaders())) {
 			t.Errorf("the denial %s: %v", key, no)
 		}
 	}

@@ -194,7 +194,7 @@ components:
     apiKey: {type: apiKey, in: header, name: X-Api-Key, description: "The API key of the request that you want to check, as an alternative to the Authorization header."}
     token: {type: apiKey, in: header, name: X-Sluice-Token, description: "One of the tokens in the node's --http-token-file. Every path but the health checks needs it. Without it, /v1/auth denies the request with 503, and other paths return 401. If the node runs without that flag, you don't need a token."}
   headers:
-    Limit: {schema: {type: integer}, description: "The limit of the window that has the fewest units remaining."}
+    Limit: {schema: {type: integer}, description: "The limit of the window or meter that denied the request. Otherwise it is the limit of the request window with the fewest units remaining. If the plan has no request windows, it is that of the tightest meter that the request used. Without any such limit, this header and the Remaining and Reset headers are absent."}
     Remaining: {schema: {type: integer}, description: "How many units the key can use right now."}
     Reset: {schema: {type: integer, format: int64}, description: "The time at which the remaining amount next increases, in Unix seconds."}
     RetryAfter: {schema: {type: integer, minimum: 1}, description: "How many seconds to wait before retrying."}

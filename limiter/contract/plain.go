@@ -1,0 +1,40 @@
+package contract
+
+import "time"
+
+// A Plain chooses the limit that the plain X-RateLimit-Limit, -Remaining and -Reset headers describe,
+// as opposed to those with a meter's name. That is the first of these that exists:
+//
+//  1. the meter that denied the request
+//  2. the request windows
+//  3. the meter with the fewest units left, among those of which the request takes any
+//
+// If there is none, a response has no plain headers. clients/cases.json pins this rule for all languages.
+type Plain struct {
+	HasWindows bool   // the decision has a limit on requests
+	DeniedBy   string // as in [Cause]
+
+	denied    bool // the meter DeniedBy is chosen
+	chosen    bool // another one is, with these numbers
+	remaining uint32
+	reset     time.Duration
+}
+
+// Prefers reports whether a meter, of which the request takes so many units, is a better choice than
+// the request windows and the meters before it. Call it for each meter in alphabetical order, and
+// show the last one for which it returns true.
+func (p *Plain) Prefers(meter string, units uint32, state RateLimit) bool {
+	switch {
+	case state.Limit == 0:
+		return false
+	case meter == p.DeniedBy:
+		p.denied = true
+		return true
+	case p.denied || p.HasWindows || units == 0:
+		return false
+	case p.chosen && (state.Remaining > p.remaining || state.Remaining == p.remaining && state.Reset <= p.reset):
+		return false
+	}
+	p.chosen, p.remaining, p.reset = true, state.Remaining, state.Reset
+	return true
+}
