@@ -14,9 +14,10 @@ from pathlib import Path
 POLICY = """
 default_tier: free
 tiers:
-  free: {windows: [{limit: 10, per: 1m}], concurrent: 2}
-  jobs: {windows: [{limit: 100000, per: 1m}], concurrent: 100}
-  wide: {windows: [{limit: 100000, per: 1m}]}
+  free: {windows: [{limit: 10, per: 1m}], concurrent: 2, meters: &unmetered {tokens: unlimited, search: unlimited}}
+  jobs: {windows: [{limit: 100000, per: 1m}], concurrent: 100, meters: *unmetered}
+  wide: {windows: [{limit: 100000, per: 1m}], concurrent: none, meters: *unmetered}
+  metered: {concurrent: unlimited, meters: {tokens: [{limit: 50, per: 1h}], search: none}}
   ai:
     windows: [{limit: 60, per: 1m}]
     concurrent: 2

@@ -8,6 +8,7 @@ export type Reason =
   | 'rate_limited'
   | 'concurrency_limited'
   | 'cost_exceeds_limit'
+  | 'not_in_plan'
   | 'key_unknown'
   | 'key_revoked'
   | 'key_suspended'
@@ -50,7 +51,7 @@ export interface Window {
 
 /** One meter of a key, such as its tokens. The numbers are those of its window with the least left. */
 export interface Meter {
-  /** 0: the tier does not limit this meter. */
+  /** 0: the meter is unlimited, or `reason` is not_in_plan. */
   limit: number
   remaining: number
   resetMs: number
@@ -80,15 +81,20 @@ export interface WouldDeny {
   meters: Record<string, Meter>
 }
 
+/** What a call has asked of one key. */
+interface Asked {
+  meters?: message.Meters
+}
+
 /** Says whether a request may pass, and how much its key has left. */
 export class Decision {
   /** Whether the request may pass. If so it was counted. */
   readonly allowed: boolean
   /** Whether the limiter decided this. If not, the option `fail` has, and there are no numbers. */
   readonly decided: boolean
-  /** Units that may pass in a period. 0: not known, as for an unknown key. */
+  /** Units that may pass in a period. 0: the key's tier doesn't limit requests, or the limit is not known. */
   readonly limit: number
-  /** Units that would pass now. */
+  /** Units that would pass now. It is 0 if `limit` is. */
   readonly remaining: number
   /** How long until `remaining` grows. */
   readonly resetMs: number
@@ -128,9 +134,10 @@ export class Decision {
   declare readonly shadow?: boolean
 
   readonly #each: Decision[]
+  readonly #asked: readonly Asked[]
 
   /** @internal */
-  constructor(received: Partial<message.Decision>, each: Decision[] = []) {
+  constructor(received: Partial<message.Decision>, each: Decision[] = [], asked: readonly Asked[] = []) {
     const d = withFullWaits(received)
     this.allowed = d.allowed ?? false
     this.exactness = nameOf(d.exactness ?? 0, 'EXACTNESS_') || 'undecided'
@@ -152,6 +159,16 @@ export class Decision {
     if (d.wouldDeny) this.wouldDeny = wouldDenyOf(d.wouldDeny)
     if (d.shadow) this.shadow = true
     this.#each = each
+    this.#asked = asked
+  }
+
+  /**
+   * The meters of which the request takes nothing, which a response doesn't say.
+   *
+   * @internal
+   */
+  get watched(): string[] {
+    return Object.keys(this.meters).filter(name => this.#asked.every(({ meters = {} }) => !Object.hasOwn(meters, name) || meters[name] === 0))
   }
 
   /** The decision about each key, if several were asked about: this one is the tightest of them. */
@@ -225,31 +242,35 @@ export function decisionOfRun(r: message.AcquireResponse): Partial<message.Decis
 }
 
 /** Returns the one of several decisions that the client of an API should see. Each meter is chosen by itself, among all keys. */
-export function tightest(received: Partial<message.Decision>[]): Decision {
-  if (received.length === 1) return new Decision(received[0]!)
+export function tightest(received: Partial<message.Decision>[], asked: readonly Asked[] = []): Decision {
+  if (received.length === 1) return new Decision(received[0]!, [], asked)
   const all = received.map(withFullWaits)
   const chosen = all.reduce((a, b) => (isTighter(b, a) ? b : a))
   const wouldDeny = all.find(d => d.wouldDeny)?.wouldDeny
-  return new Decision({ ...chosen, meters: tightestMeters(all), wouldDeny }, all.map(d => new Decision(d)))
+  return new Decision({ ...chosen, meters: tightestMeters(all), wouldDeny }, all.map((d, i) => new Decision(d, [], asked.slice(i, i + 1))), asked)
 }
 
 /** What decisions and meters are compared by. */
-type Standing = Partial<Pick<message.Decision, 'allowed' | 'retryAfterMs' | 'remaining' | 'resetAfterMs'>>
+type Standing = Partial<Pick<message.Decision, 'allowed' | 'retryAfterMs' | 'limit' | 'remaining' | 'resetAfterMs'>>
 
 /**
  * Reports whether a limits more than b. A denial is tighter than an allowance. Of two denials, one that no wait helps is
  * tighter, or else the longer wait. Of two allowances, the one with fewer units left is tighter, or else the later reset.
+ * An allowance without a limit is never tighter.
  */
 function isTighter(a: Standing, b: Standing): boolean {
   if (!a.allowed !== !b.allowed) return !a.allowed
   if (!a.allowed) return (a.retryAfterMs || Infinity) > (b.retryAfterMs || Infinity)
-  if ((a.remaining ?? 0) !== (b.remaining ?? 0)) return (a.remaining ?? 0) < (b.remaining ?? 0)
+  if (unitsLeft(a) !== unitsLeft(b)) return unitsLeft(a) < unitsLeft(b)
   return (a.resetAfterMs ?? 0) > (b.resetAfterMs ?? 0)
 }
 
+function unitsLeft({ limit, remaining = 0 }: Standing): number {
+  return limit ? remaining : Infinity
+}
+
 function tightestMeters(all: Partial<message.Decision>[]): message.Decision['meters'] {
-  const standingOf = (m: message.MeterState): Standing =>
-    m.limit > 0 ? { ...m, allowed: !nameOf(m.reason ?? 0, 'REASON_') } : { allowed: true, remaining: Infinity }
+  const standingOf = (m: message.MeterState): Standing => ({ ...m, allowed: !nameOf(m.reason ?? 0, 'REASON_') })
   const meters = new Map<string, message.MeterState>()
   for (const [name, meter] of all.flatMap(d => Object.entries(d.meters ?? {}))) {
     const other = meters.get(name)

@@ -10,7 +10,8 @@ const earlyWaitMs = 15_000
 
 /**
  * A limiter inside of your tests, which needs no server. Each key has `limit` units and as many runs at a time. They never come
- * back, but a slot does when its run ends. `meters` has the units of each meter: others are not limited.
+ * back, but a slot does when its run ends. Without `limit`, neither is limited. `meters` has the units of each meter: others
+ * are not limited.
  *
  * `usage` reports the limits and counts of the key that equals an organization's ID, as monthly windows.
  */
@@ -18,23 +19,29 @@ export class FakeSluice extends Sluice {
   /** As in an outage: nobody decides, and the option `fail` counts. */
   down = false
 
-  readonly #limit: number
+  readonly #limit: number | undefined
   readonly #limits: Map<string, number>
   readonly #used = new Map<string, number>()
   readonly #leases = new Map<string, AcquireRequest>()
   readonly #denied = new Map<string, number>()
+  readonly #excluded = new Set<string>()
 
   constructor(options: { limit?: number; meters?: Meters } & Pick<SluiceOptions, 'fail' | 'log'> = {}) {
-    const { limit = 1_000_000_000, meters, ...rest } = options
+    const { limit, meters, ...rest } = options
     super('fake:7070', rest)
     this.#limit = limit
-    this.#limits = new Map(Object.entries({ ...checkMeters('meters', meters), requests: limit }))
+    this.#limits = new Map(Object.entries({ ...checkMeters('meters', meters), ...(limit !== undefined && { requests: limit }) }))
     this.ask = call => this.#answer(call as unknown as Call)
   }
 
   /** Denies all requests and runs of a key from now on. */
   deny(key: string, retryAfterMs = waitMs): void {
     this.#denied.set(key, retryAfterMs)
+  }
+
+  /** Denies the key's requests that name the meter with `not_in_plan`, as if the meter were `none` in its plan. */
+  excludeMeter(key: string, meter: string): void {
+    this.#excluded.add(`${meter} ${key}`)
   }
 
   async #answer(call: Call): Promise<Result<keyof Calls>> {
@@ -93,7 +100,8 @@ export class FakeSluice extends Sluice {
       return [name, { ...this.#meterState(key, name, Math.max(fitted ?? units, 1)), fitted }] as const
     })
     const requests = this.#state(key, 'requests', meters.length > 0 ? cost : Math.max(cost, 1))
-    const [deniedBy = '', denial] = [['requests', requests] as const, ...meters].find(([, state]) => state.reason) ?? []
+    const excluded = meters.filter(([, state]) => state.reason === 'NOT_IN_PLAN')
+    const [deniedBy = '', denial] = [...excluded, ['requests', requests] as const, ...meters].find(([, state]) => state.reason) ?? []
     const verdict = { allowed: !denial, reason: denial?.reason ?? 0, retryAfterMs: denial?.retryAfterMs, deniedBy: meters.length > 0 ? deniedBy : '' }
     const fitsWithoutEstimates = ([name, { reason, reserved, limit, windows }]: readonly [string, MeterState]) =>
       !reason || (reserved > 0 && windows[0]!.used - reserved + Math.max(minimumOf(name) ?? named[name]!, 1) <= limit)
@@ -127,6 +135,7 @@ export class FakeSluice extends Sluice {
 
   /** Adds what a node says about a meter that denies: whether waiting can help, and what leases have reserved. */
   #meterState(key: string, name: string, needed: number): MeterState {
+    if (this.#excluded.has(`${name} ${key}`)) return { limit: 0, remaining: 0, resetAfterMs: 0, reason: 'NOT_IN_PLAN', reserved: 0, windows: [] }
     const state = this.#state(key, name, needed)
     if (!state.reason || state.limit === 0 || this.#denied.has(key)) return state
     const { limit, remaining, resetAfterMs, retryAfterMs } = state
@@ -155,13 +164,13 @@ export class FakeSluice extends Sluice {
     const decision = this.#decide(run.key, run.requestCost ?? 0, run.meters, run.minMeters)
     const hasRoom = decision.allowed || (run.requestCost === undefined && !run.meters && !this.#denied.has(run.key))
     const others = [...this.#leases.values()].filter(r => r.key === run.key && !r.withoutSlot)
-    const isFull = hasRoom && !run.withoutSlot && others.length >= this.#limit
+    const isFull = hasRoom && !run.withoutSlot && others.length >= (this.#limit ?? Infinity)
     return {
       granted: hasRoom && !isFull,
       leaseId: '',
       expiresInMs: run.ttlMs,
       inUse: others.length,
-      limit: this.#limit,
+      limit: this.#limit ?? 0,
       reason: isFull ? 'CONCURRENCY_LIMITED' : hasRoom ? 0 : decision.reason,
       retryAfterMs: isFull ? 1000 : hasRoom ? undefined : decision.retryAfterMs,
       exactness: 'EXACT',

@@ -14,6 +14,9 @@ interface Reported extends Numbers {
   retryAfterMs?: number
   earlyRetryAfterMs?: number
   meters: Record<string, Numbers>
+  deniedBy: string
+  /** The meters that the request named with 0 units. */
+  watched: readonly string[]
 }
 
 /** The longest wait, in seconds, after which SDKs should retry automatically. */
@@ -31,6 +34,18 @@ export function setWait(headers: Record<string, string>, seconds: number): void 
   else delete headers['X-Should-Retry']
 }
 
+/**
+ * Returns the limit for the headers without a meter's name. That is the meter that denied the request, or else the request
+ * windows, or else the tightest meter that it used.
+ */
+function plainNumbers(d: Reported): Numbers {
+  if (d.limit > 0 && !d.deniedBy) return d
+  const meters = new Map(Object.entries(d.meters).filter(([, meter]) => meter.limit > 0))
+  const used = d.limit > 0 ? [] : [...meters.keys()].filter(name => !d.watched.includes(name))
+  const byRoom = used.sort().map(name => meters.get(name)!).sort((a, b) => a.remaining - b.remaining || b.resetMs - a.resetMs)
+  return meters.get(d.deniedBy) ?? byRoom[0] ?? d
+}
+
 /** Returns `X-RateLimit-*`, also of each meter, and `Retry-After` if the request was denied and waiting helps. Both waits round up. */
 export function headersOf(d: Reported, nowMs = Date.now()): Record<string, string> {
   const headers: Record<string, string> = {}
@@ -40,7 +55,7 @@ export function headersOf(d: Reported, nowMs = Date.now()): Record<string, strin
     headers[`X-RateLimit-Remaining${suffix}`] = String(remaining)
     headers[`X-RateLimit-Reset${suffix}`] = String(Math.ceil((resetAt?.getTime() ?? nowMs + resetMs) / 1000))
   }
-  add('', d)
+  add('', plainNumbers(d))
   for (const [name, meter] of Object.entries(d.meters)) add(`-${name}`.replace(/-[a-z]/g, start => start.toUpperCase()), meter)
   const waitMs = suggestedWaitMs(d)
   if (!d.allowed && waitMs) setWait(headers, Math.ceil(waitMs / 1000))

@@ -60,6 +60,10 @@ export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
       }
       if (meter) return refuse('validation_error', headers, `/cost: this request costs more than the tier's ${meter} limit, so it can never pass.`)
       return refuse('validation_error', headers)
+    case 'not_in_plan': {
+      const owner = d.subject === 'organization' ? "this API key's organization" : 'this API key'
+      return refuse('forbidden', headers, `The plan of ${owner} doesn't include ${meter || 'this kind of request'}.`)
+    }
     case 'key_unknown':
     case 'key_revoked':
       return refuse('invalid_api_key', headers)

@@ -92,7 +92,7 @@ export class Sluice implements AsyncDisposable {
     const { answer, failure, inPlaceOf } = await this.ask({ call: 'check', checks, requestId, timeoutMs, failsOpen, mayWait })
     if (failure) return this.pass(failure, checks.length)
     this.noteAnswer(inPlaceOf)
-    return tightest(answer.decisions)
+    return tightest(answer.decisions, checks)
   }
 
   /**
@@ -225,7 +225,7 @@ export class Sluice implements AsyncDisposable {
     if (failure) return this.newLease(runId, this.pass(failure, runs.length), [], options.signal)
     this.noteAnswer(inPlaceOf)
     if (answer.results.some(r => r.joined)) throw new AlreadyRunning({ grpc: 'ALREADY_EXISTS', message: 'the run is going on already', info: 'CONFLICT' })
-    const decision = tightest(answer.results.map(decisionOfRun))
+    const decision = tightest(answer.results.map(decisionOfRun), runs)
     if (!answer.granted) throw new LimitReached(decision)
     const parts = answer.results.map(({ leaseId, pairedLeaseId }, i) => ({ leaseId, pairedLeaseId, identity: identityOf(runs[i]!), unused: unused(runs[i]!), ...own[i]! }))
     const lease = this.newLease(runId, decision, parts, options.signal)

@@ -35,6 +35,9 @@ interface Hit {
 }
 
 const ownLimits = "limits that the policy's call_limits allows, as { tier: '=5/15m' }"
+const absentLimit =
+  "a key's tier doesn't limit requests, but express-rate-limit shows its option limit in the headers: " +
+  "exempt such keys with the option skip, or use Sluice's own middleware"
 const unseenLimit = "the option limit is a function, whose result a store cannot check: unless it returns the limit of the key's tier, clients see wrong numbers. If all keys have the same, give that number"
 
 /** The prefixes of each limiter's stores. Without them two stores could share a count, and nobody would be told. */
@@ -154,6 +157,7 @@ export class SluiceStore {
   async #count(name: string): Promise<Tentative> {
     const answer = await (this.#hits ? this.#reserve(name) : this.#check(name, 1))
     const d = answer.decision
+    if (d.decided && d.allowed && d.limit === 0) this.#warn(absentLimit)
     if (!d.decided || isBarred(d) || d.limit === 0) return answer
     if (this.#limit === undefined) this.#warn(unseenLimit)
     else if (d.limit !== this.#limit) this.#warnOfOption('limit', this.#limit, d.limit)

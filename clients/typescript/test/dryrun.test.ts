@@ -9,7 +9,7 @@ const policy = `
 default_tier: trial
 tiers:
   trial: {windows: [{limit: 10, per: 1h}], concurrent: 1, meters: {tokens: [{limit: 100, per: 1h}]}, shadow: true}
-  tight: {windows: [{limit: 1, per: 1h}]}
+  tight: {windows: [{limit: 1, per: 1h}], concurrent: none, meters: {tokens: unlimited}}
 `
 
 test('a dry run', async t => {

@@ -12,7 +12,8 @@ import { Cluster, connect, listen, until } from './nodes.ts'
 const policy = `
 tiers:
   std: {windows: [{limit: 10, per: 1h}], concurrent: 1, meters: {tokens: [{limit: 1000, per: 1h}], web-search: [{limit: 2, per: 1h}]}}
-  plain: {windows: [{limit: 10, per: 1h}], concurrent: 1}
+  plain: {windows: [{limit: 10, per: 1h}], concurrent: 1, meters: {tokens: unlimited, web-search: unlimited}}
+  metered: {concurrent: unlimited, meters: {tokens: [{limit: 50, per: 1h}], web-search: none}}
 default_tier: std
 call_limits: {}
 `
@@ -156,3 +157,21 @@ test('the meters of a run whose answer was lost are given back', async t => {
   await limiter.close()
   assert.deepEqual(released, [{ tokens: 0 }])
 })
+
+for (const kind of ['a node', 'the fake']) {
+  test(`a plan without windows that lacks a meter, with ${kind}`, async t => {
+    const fake = new FakeSluice({ meters: { tokens: 50 } })
+    fake.excludeMeter('key', 'web-search')
+    const limiter = kind === 'the fake' ? fake : await connect(t, (await Cluster.start(t, 1, [], policy)).target)
+    const tier = 'metered'
+    const plain = await limiter.check('key', { tier })
+    assert.deepEqual([plain.allowed, plain.limit, plain.headers], [true, 0, {}])
+
+    const denial = await limiter.check('key', { tier, meters: { 'web-search': 1 } })
+    assert.deepEqual([denial.reason, denial.deniedBy, denial.retryAfterMs, denial.headers], ['not_in_plan', 'web-search', undefined, {}])
+
+    await using lease = await limiter.acquire('key', { tier, meters: { tokens: 20 } })
+    const { headers } = lease.decision!
+    assert.deepEqual([headers['X-RateLimit-Limit'], headers['X-RateLimit-Remaining']], ['50', '30'])
+  })
+}

@@ -38,6 +38,7 @@ _DENIALS = {
         "validation_error",
         "/cost: this request costs more than the tier's limit, so it can never pass.",
     ),
+    "not_in_plan": ("forbidden", ""),
     "key_unknown": ("invalid_api_key", ""),
     "key_revoked": ("invalid_api_key", ""),
     "key_suspended": ("forbidden", "The organization of this API key is suspended."),
@@ -138,6 +139,9 @@ def _local_time(unix: int, offset: int | None) -> str:
 
 def _subject_message(denial: Decision) -> str:
     """Returns the message that names the key or its organization as the cause, or "" if the usual one applies."""
+    if denial.reason == "not_in_plan":
+        owner = "this API key's organization" if denial.subject == "organization" else "this API key"
+        return f"The plan of {owner} doesn't include {denial.denied_by or 'this kind of request'}."
     who = _SUBJECTS.get(denial.subject)
     if who is None:
         return ""

@@ -1,5 +1,6 @@
 """Keys that a call asks about, the validation of calls, and the decoding of responses."""
 
+import math
 import re
 import time
 from collections.abc import Iterable, Mapping, Sequence
@@ -254,7 +255,7 @@ def read_grant(message: pb.AcquireResponse) -> Decision:
 def together(each: Sequence[Decision], allowed: bool, retry_after: float | None) -> Decision:
     """Returns the decision about several keys: the numbers of the tightest, and the longest wait."""
     meters = {
-        name: max((d.meters[name] for d in each if name in d.meters), key=lambda m: (m.limit > 0, _tightness(m)))
+        name: max((d.meters[name] for d in each if name in d.meters), key=_tightness)
         for name in sorted({*d.meters for d in each})
     }
     return replace(
@@ -269,7 +270,7 @@ def together(each: Sequence[Decision], allowed: bool, retry_after: float | None)
 
 def _tightness(state: Decision | Meter) -> tuple[bool, float, float]:
     if state.allowed if isinstance(state, Decision) else not state.reason:
-        return False, -state.remaining, state.reset
+        return False, -state.remaining if state.limit else -math.inf, state.reset
     return True, state.retry_after is None, state.retry_after or 0
 
 

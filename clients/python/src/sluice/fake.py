@@ -30,6 +30,7 @@ class _Limiter(Credentials):
         self.used: Counter[str] = Counter()
         self.metered: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self.denied: dict[str, float] = {}
+        self.excluded: set[tuple[str, str]] = set()  # keys, each with a meter that its plan doesn't include
         self._limit = limit
         self._leases: dict[str, pb.AcquireRequest] = {}
         self._meters = dict(meters or {})
@@ -59,10 +60,11 @@ class _Limiter(Credentials):
 
     def _decide(self, check: pb.CheckRequest, minimums: Mapping[str, int]) -> pb.Decision:
         key, cost = check.key, check.cost
-        limit = 1_000_000_000 if self._limit is None else self._limit
+        limit = self._limit or 0
         remaining = max(0, limit - self.used[key])
         decision = pb.Decision(limit=limit, remaining=remaining, exactness=pb.EXACTNESS_EXACT)
-        denials = ["requests"] if key in self.denied or remaining < (cost if check.meters else max(cost, 1)) else []
+        is_full = self._limit is not None and remaining < (cost if check.meters else max(cost, 1))
+        denials = ["requests"] if key in self.denied or is_full else []
         only_reserved = not denials  # whether the request would pass without the estimates of other requests
         for name, units in sorted(check.meters.items()):
             least = min(minimums.get(name, units), units)
@@ -71,7 +73,9 @@ class _Limiter(Credentials):
             if meter.reason:
                 denials.append(name)
                 only_reserved &= self.metered[name][key] - meter.reserved + max(least, 1) <= meter.limit
-        if denials:
+        if excluded := [name for name in denials if (key, name) in self.excluded]:
+            decision.denied_by, decision.reason = excluded[0], pb.REASON_NOT_IN_PLAN
+        elif denials:
             decision.denied_by = denials[0] if check.meters else ""
             decision.reason = pb.REASON_RATE_LIMITED
             decision.retry_after_ms = decision.reset_after_ms = round(self.denied.get(key, 60.0) * 1000)
@@ -80,13 +84,15 @@ class _Limiter(Credentials):
                 decision.early_retry_after_ms = _EARLY_RETRY_MS
         else:
             decision.allowed = True
-            decision.remaining -= cost
+            decision.remaining -= min(cost, remaining)
             for name in self._meters.keys() & check.meters.keys():
                 decision.meters[name].remaining -= decision.meters[name].fitted or check.meters[name]
         return decision
 
     def _meter_state(self, key: str, name: str, units: int, minimum: int | None) -> pb.MeterState:
         """Returns a meter's response to a request for so many units. With a minimum, it may choose fewer."""
+        if (key, name) in self.excluded:
+            return pb.MeterState(reason=pb.REASON_NOT_IN_PLAN)
         if name not in self._meters:
             return pb.MeterState()
         limit, used = self._meters[name], self.metered[name][key]
@@ -109,7 +115,8 @@ class _Limiter(Credentials):
             if not all(denial.early_retry_after_ms for denial in denials):
                 for denial in denials:
                     denial.ClearField("early_retry_after_ms")
-            return pb.CheckAllResponse(decisions=decisions, retry_after_ms=max(d.retry_after_ms for d in denials))
+            waits = [denial.retry_after_ms for denial in denials]
+            return pb.CheckAllResponse(decisions=decisions, retry_after_ms=max(waits) if all(waits) else None)
         for (check, _), decision in zip(checks, decisions):
             self.used[check.key] += check.cost
             for name, units in check.meters.items():
@@ -146,7 +153,9 @@ class _Limiter(Credentials):
                 lease = self._leases[result.lease_id] = copy(run)
                 lease.meters.update({name: meter.fitted for name, meter in decision.meters.items() if meter.fitted})
             elif not decision.allowed:
-                result.reason, result.retry_after_ms = decision.reason, decision.retry_after_ms
+                result.reason = decision.reason
+                if decision.HasField("retry_after_ms"):
+                    result.retry_after_ms = decision.retry_after_ms
             results.append(result)
         wait = answer.retry_after_ms if answer.HasField("retry_after_ms") else None
         return pb.AcquireAllResponse(granted=answer.allowed, results=results, retry_after_ms=wait)
@@ -279,9 +288,13 @@ class _Fake(_Client):
         """Denies all requests of the key from now on."""
         self._memory.denied[key] = retry_after
 
+    def exclude_meter(self, key: str, meter: str) -> None:
+        """Denies the key's requests that name the meter with not_in_plan, as if the meter were none in its plan."""
+        self._memory.excluded.add((key, meter))
+
 
 class FakeSluice(_Fake, Sluice):
-    """A Sluice without nodes. Each key has `limit` units, which do not come back. None: all that it asks for.
+    """A Sluice without nodes. Each key has `limit` units, which do not come back. None: requests have no limit.
 
     `meters` has the units of each key in the same way, by meter. Other meters are counted, and not limited.
 

@@ -5,7 +5,7 @@ import uuid
 from collections.abc import Hashable, Iterable, Sequence
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
@@ -13,7 +13,7 @@ from .batch import Batchable, add_to_batch
 from .burst import Burst, current_burst
 from .call import Call
 from .credentials import is_request_id
-from .decision import Decision, Key, Meters, check_requests, check_text, read_decision, read_grant, together
+from .decision import MAX_COST, Decision, Key, Meters, check_requests, check_text, read_decision, read_grant, together
 from .engine import Engine
 from .errors import SluiceError, incomplete
 from .leases import Slot, milliseconds
@@ -79,14 +79,20 @@ class LimiterJob(Job):
         return self.engine.denied_keys.fails_closed(self.requests, time.monotonic())
 
     def _room(self, decisions: Iterable[pb.Decision]) -> int:
-        return min((d.remaining // max(request.cost, 1) for request, d in zip(self.requests, decisions)), default=0)
+        left = (d.remaining if d.limit or not d.allowed else MAX_COST for d in decisions)
+        return min((units // max(request.cost, 1) for request, units in zip(self.requests, left)), default=0)
 
     def _note(self, decision: Decision) -> Decision:
         now = time.monotonic()
         self.engine.denials.note(self.requests, decision, self.begun, now)
         if not decision.allowed:
             self.engine.denied_keys.note(self.requests, decision, now)
-        return decision
+        return self._mark_watched(decision) if decision.meters else decision
+
+    def _mark_watched(self, decision: Decision) -> Decision:
+        """Notes the meters of which the call takes nothing, which a response doesn't say."""
+        watched = frozenset(name for name in decision.meters if not any(r.meters.get(name) for r in self.requests))
+        return replace(decision, _watched=watched) if watched else decision
 
 
 class Check(LimiterJob):

@@ -50,7 +50,7 @@ class Window:
 class Meter:
     """One meter of a key, after a call that named it. The numbers mean what they do in Decision."""
 
-    #: 0: the tier does not limit this meter.
+    #: 0: the meter is unlimited, or `reason` is not_in_plan.
     limit: int = 0
     remaining: int = 0
     reset: float = 0.0
@@ -87,9 +87,9 @@ class Decision:
     """
 
     allowed: bool
-    #: Units that may pass in a period. 0: not known.
+    #: Units that may pass in a period. 0: the key's tier doesn't limit requests, or the limit is not known.
     limit: int = 0
-    #: Units that would pass now.
+    #: Units that would pass now. It is 0 if `limit` is.
     remaining: int = 0
     #: Seconds until `remaining` grows. 0: it cannot grow.
     reset: float = 0.0
@@ -128,6 +128,8 @@ class Decision:
     reset_offset: int | None = None
     #: Whether the key's tier is a dry run.
     shadow: bool = False
+    # The meters that the call named with 0 units.
+    _watched: frozenset[str] = field(default=frozenset(), repr=False, compare=False)
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -162,7 +164,7 @@ def allowance(
 def rate_limit_headers(decision: Decision) -> dict[str, str]:
     """Returns X-RateLimit-*, also those of meters, and Retry-After after a denial that waiting helps."""
     headers = {}
-    states: dict[str, Decision | Meter] = {"": decision, **{f"-{n.title()}": m for n, m in decision.meters.items()}}
+    states = {"": _plain_state(decision), **{f"-{name.title()}": meter for name, meter in decision.meters.items()}}
     for suffix, state in states.items():
         if state.limit > 0:
             headers[f"X-RateLimit-Limit{suffix}"] = str(state.limit)
@@ -172,6 +174,20 @@ def rate_limit_headers(decision: Decision) -> dict[str, str]:
     if not decision.allowed and (wait := suggested_wait(decision)) is not None:
         _set_wait(headers, max(1, math.ceil(wait)))
     return headers
+
+
+def _plain_state(decision: Decision) -> Decision | Meter:
+    """Returns the limit for the headers without a meter's name.
+
+    That is the meter that denied the request, or else the request windows, or else the tightest meter that it used.
+    """
+    meters = {name: meter for name, meter in sorted(decision.meters.items()) if meter.limit > 0}
+    if decision.denied_by in meters:
+        return meters[decision.denied_by]
+    used = [meter for name, meter in meters.items() if name not in decision._watched]
+    if decision.limit > 0 or not used:
+        return decision
+    return min(used, key=lambda meter: (meter.remaining, -meter.reset))
 
 
 def suggested_wait(decision: Decision) -> float | None:

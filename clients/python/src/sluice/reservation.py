@@ -53,7 +53,7 @@ class Reservation:
             return decision
         limit = min(filter(None, map(_smallest_limit, states.values())), default=0)
         # The limit of a key that is not verified yet is the default tier's, and the real one may be higher.
-        if 0 < limit < need.prompt and decision.reason != "lookup_pending":
+        if 0 < limit < need.prompt and decision.reason not in ("lookup_pending", "not_in_plan"):
             never = replace(decision, reason="cost_exceeds_limit", denied_by=self._meter, retry_after=None)
             raise PromptTooLarge(never, need.prompt, limit)
         raise LimitReached(replace(decision, retry_after=decision.early_retry_after or decision.retry_after))
@@ -70,11 +70,12 @@ class Reservation:
             lease._set_meters({i: {self._meter: tokens} for i, tokens in self._counted.items()})
             await self._stack.aclose()
             return
-        for i, counted in before.items():
-            if self._counted[i] > counted:
-                await self._count_late(self._keys[i], self._counted[i] - counted)
-            else:
-                self._counted[i] = counted
+        self._counted = {i: max(self._counted[i], counted) for i, counted in before.items()}
+        late = {i: self._counted[i] - counted for i, counted in before.items() if self._counted[i] > counted}
+        # A key counts for its organization too. Only in the same call does a named organization count once.
+        has_organization = any(self._keys[i].tier == "@organization" for i in late)
+        for group in [list(late)] if has_organization else [[i] for i in late]:
+            await self._count_late([self._keys[i] for i in group], [late[i] for i in group])
 
     def _hold(self, need: Need) -> AbstractAsyncContextManager[Lease]:
         meters = FlexibleMeters({**self._meters, self._meter: need.total}, {self._meter: need.prompt})
@@ -84,22 +85,23 @@ class Reservation:
             first.key, tier=first.tier, cost=self._cost, meters=first.meters, also=also, request_id=self._request_id
         )
 
-    async def _count_late(self, key: Key, tokens: int) -> None:
+    async def _count_late(self, keys: list[Key], tokens: list[int]) -> None:
         """Counts tokens after the lease has ended. Only a settlement can exceed a limit, so it takes another lease."""
+        first, *also = (replace(key, cost=None) for key in keys)
         # A full meter denies even a lease of 0 tokens. A lease of one request, which is given back, passes then.
         for cost, meters in ((0, {self._meter: 0}), (1, {})):
             try:
                 async with self._limiter.reserve(
-                    key.key, cost, tier=key.tier, meters=meters, request_id=self._request_id
+                    first.key, cost, tier=first.tier, meters=meters, also=also, request_id=self._request_id
                 ) as lease:
                     lease._set_unused()
-                    lease.meters = {self._meter: tokens}
+                    lease._set_meters({i: {self._meter: units} for i, units in enumerate(tokens)})
                 return
             except (LimitReached, SluiceError) as error:
                 problem = str(error)
         log.warning(
             "%d tokens that were used after the response are not counted: %s [request %s]",
-            *(tokens, problem, self._request_id or "-"),
+            *(max(tokens), problem, self._request_id or "-"),
         )
 
 
