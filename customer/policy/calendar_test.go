@@ -50,7 +50,7 @@ func TestRenewalDays(t *testing.T) {
 	if tokens, _ := p.ByRef(r.Tier.Meter("tokens").Ref()); tokens.RenewsOn() != 17 || r.Organization.Tier.RenewsOn() != 5 {
 		t.Errorf("the meter renews on %d, the organization on %d", tokens.RenewsOn(), r.Organization.Tier.RenewsOn())
 	}
-	if named, err := p.OfCall(NameWithRenewalDay(r.Tier)); named != r.Tier {
+	if named, err := p.OfCall(r.Tier.Ref()); named != r.Tier {
 		t.Errorf("a gateway can't name the tier: %v", err)
 	}
 	if !p.HasCalendarWindows() || Default().HasCalendarWindows() || p.Longest() != 31*24*time.Hour || slices.Max(p.Periods()) != time.Minute {

@@ -8,7 +8,7 @@ import (
 const fingerprinted = `
 tiers:
   free: {windows: [{limit: 10, per: 1m}], concurrent: 2, max_body: 1MiB}
-  pro: {windows: [{limit: 60, per: 1m}, {limit: 1000, per: 1d}]}
+  pro: {windows: [{limit: 60, per: 1m}, {limit: 1000, per: 1d}], concurrent: none}
 default_tier: free
 keys:
   - {sha256: 1111111111111111111111111111111111111111111111111111111111111111, tier: free, status: active}

@@ -67,10 +67,7 @@ func checkPolicy(t *testing.T, p *Policy) {
 		t.Fatal("a policy without tiers")
 	}
 	for _, tier := range p.Tiers() {
-		_, err := limiter.NewTier(limiter.TierSpec{
-			Name: tier.Name(), Windows: tier.Windows(), Concurrent: tier.Concurrent(), MaxBody: tier.MaxBody(),
-		})
-		if err != nil {
+		if _, err := limiter.NewTier(tier.Spec()); err != nil {
 			t.Errorf("tier %q: %v", tier.Name(), err)
 		}
 		if r, err := p.Resolve("a key that is in no file", tier.Name()); err != nil || p.RequireKnownKeys() != (r.Status == Unknown) {
@@ -78,11 +75,12 @@ func checkPolicy(t *testing.T, p *Policy) {
 		}
 	}
 	for h, e := range p.keys {
-		if int(e.tier) >= len(p.tiers) || e.status < Active || e.status > Revoked {
+		if p.Listed(h).Tier == nil || e.status < Active || e.status > Revoked {
 			t.Errorf("key %x has entry %+v", h, e)
 		}
 	}
-	if got := p.computeFingerprint(); got != p.Fingerprint() {
-		t.Errorf("fingerprint %s, computed again %s", p.Fingerprint(), got)
+	first := p.Fingerprint()
+	if p.computeFingerprint(); p.Fingerprint() != first {
+		t.Errorf("fingerprint %s, computed again %s", first, p.Fingerprint())
 	}
 }

@@ -65,7 +65,7 @@ keys:
 func TestOverrideProblems(t *testing.T) {
 	const file = "tiers: {free: {windows: [{limit: 1}]}}\nkeys:\n- {sha256: %, @}\n"
 	for wrong, want := range map[string]string{
-		"windows: []":           "line 3: keys[0].windows: must have 1 to 4 windows, has 0",
+		"windows: []":           "line 3: keys[0].windows: is an empty list: write 1 to 4 windows, or unlimited",
 		"windows: [{per: 1s}]":  "line 3: keys[0].windows[0].limit: is required",
 		"windows: [{limit: 0}]": "line 3: keys[0].windows[0].limit: must be from 1 to 1000000000, is 0",
 		"concurrent: -1":        "line 3: keys[0].concurrent: must be from 0 to 100000, is -1",

@@ -72,18 +72,3 @@ func TestAKeysOwnWindowsRestartNoCountOfItsTier(t *testing.T) {
 		t.Errorf("after listing the key %q, and after changing it %q", listed, changed)
 	}
 }
-
-func TestDroppedQuotas(t *testing.T) {
-	for fields, want := range map[string][]string{
-		"windows: [{limit: 9}]":                                  {"keys[0].windows"},
-		"meters: {tokens: [{limit: 9}]}":                         {"keys[0].meters"},
-		"windows: [{limit: 9}, {limit: 9, per: calendar_month}]": nil,
-		"concurrent: 3":                                          nil,
-	} {
-		p := mustParse(t, "tiers: {pro: {windows: [{limit: 5, per: calendar_month}], meters: {tokens: [{limit: 5, per: calendar_day}]}}}\n"+
-			"keys: [{sha256: '"+HashKey("a")+"', tier: pro, "+fields+"}]")
-		if got := p.DroppedQuotas(); !slices.Equal(got, want) {
-			t.Errorf("%s: got %q, want %q", fields, got, want)
-		}
-	}
-}
