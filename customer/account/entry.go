@@ -45,7 +45,6 @@ func (e *Entry) SharesLimits() bool {
 func OfEntry(p *policy.Policy, e *Entry) (Plan, error) {
 	plan := Plan{Status: e.Key.Status, Source: Application}
 	lookedUp := policy.Layer{Quota: e.Key.Quota, RenewsOn: e.Key.RenewsOn}
-	layers := policy.Layers{LookedUp: &lookedUp}
 	var err error
 	if !e.SharesLimits() {
 		lookedUp.Tier, err = e.Key.tier(p)
@@ -56,13 +55,12 @@ func OfEntry(p *policy.Policy, e *Entry) (Plan, error) {
 		if err == nil && organizationErr != nil && plan.Status == policy.Active {
 			err = fmt.Errorf("organization: %w", organizationErr)
 		}
-		layers.Organization = &o
 	}
 	if err != nil && plan.Status == policy.Active {
 		return Plan{}, err
 	}
 	if lookedUp.Tier != nil || e.SharesLimits() { // a blocked key needs no tier
-		plan.Tier, plan.RenewsOn, _ = layers.Resolve()
+		plan.Tier, plan.RenewsOn, _ = policy.ResolveLayers(nil, plan.organization(), &lookedUp, nil)
 	}
 	return plan, nil
 }

@@ -1,7 +1,7 @@
 // Package account computes a customer's plan (its status, tier, quotas and organization) from the
 // policy and the result of a key lookup.
 //
-// [policy.Layers] says which source wins, and nothing else applies that rule. Checks, usage reports, the admin API and the gateway get their
+// [policy.ResolveLayers] says which source wins, and nothing else applies that rule. Checks, usage reports, the admin API and the gateway get their
 // entries in different ways, and all pass them to the functions here, which are pure.
 package account
 
@@ -117,22 +117,28 @@ func (p Plan) withLookup(lookedUp *Plan) Plan {
 			layer.RenewsOn = lookedUp.RenewsOn
 		}
 	}
-	o, layers := p.Organization, policy.Layers{LookedUp: &layer, Listed: p.entry}
-	if o.Name == "" || o.Name == lookedUp.Organization.Name {
-		o = lookedUp.Organization
-		o.Status = o.Status.Within(p.Organization.Status)
+	layered := p
+	if own := &p.Organization; own.Name == "" || own.Name == lookedUp.Organization.Name && lookedUp.Organization.Tier != nil {
+		layered.Organization = lookedUp.Organization
+		layered.Organization.Status = lookedUp.Organization.Status.Within(own.Status)
 	}
-	if o.Tier != nil {
-		layers.Organization = &o
-	}
-	tier, renewsOn, shared := layers.Resolve()
-	if tier == nil || o.Tier == nil && p.Counts != OwnCount {
+	var shared bool
+	layered.Tier, layered.RenewsOn, shared = policy.ResolveLayers(nil, layered.organization(), &layer, p.entry)
+	switch {
+	case layered.Tier == nil:
 		return p
+	case layered.organization() == nil:
+		return layered
 	}
-	if p.Tier, p.RenewsOn = tier, renewsOn; o.Tier != nil {
-		p = p.In(o, shared)
+	return layered.In(layered.Organization, shared)
+}
+
+// organization returns nil if the plan has none.
+func (p *Plan) organization() *policy.Organization {
+	if p.Organization.Name == "" {
+		return nil
 	}
-	return p
+	return &p.Organization
 }
 
 // MaxBody returns the size of the largest request body, or 0 if there is no limit. Custom limits have no

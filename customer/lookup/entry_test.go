@@ -18,7 +18,7 @@ func TestAnUnusableFieldKeepsItsLastValue(t *testing.T) {
 		{own, `{"tier": "gold", "renews_on": 3, "quota": {"requests": 9}}`, "active pro@3(requests=9)", none},
 		{own, `{"tier": ["ai"]}`, "active pro()", none},
 		{own, `{"limits": "5/1m"}`, "active pro()", none},
-		{own, `{"tier": "ai", "limits": "=5/1m"}`, "active ai()", "active ai()"},
+		{own, `{"tier": "ai", "limits": "5/1m"}`, "active ai()", "active ai()"},
 		{own, `{"tier": "ai", "name": {"first": "Ann"}}`, "active ai()", "active ai()"},
 		{own, `{"tier": "ai", "renews_on": 32}`, "active ai@17()", "active ai()"},
 		{own, `{"tier": "ai", "status": "grace"}`, "unrecognized ai()", "unrecognized ai()"},

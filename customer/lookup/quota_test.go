@@ -10,7 +10,7 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-const quotaTiers = `  flat: {windows: [{limit: 60}]}
+const quotaTiers = `  flat: {windows: [{limit: 60}], meters: {images: unlimited, tokens: unlimited}}
   ai:
     windows: [{limit: 60}, {limit: 1000, per: calendar_month}]
     meters: {tokens: [{limit: 5000, per: calendar_month}], images: [{limit: 5, per: calendar_day}]}

@@ -13,7 +13,8 @@ import (
 )
 
 func decodingPolicy(t testing.TB, moreTiers string) *policy.Policy {
-	p, err := policy.Parse([]byte("call_limits: {}\ntiers:\n  pro: {windows: [{limit: 60}, {limit: 1000, per: calendar_month}]}\n" + moreTiers))
+	p, err := policy.Parse([]byte("call_limits: {}\ntiers:\n  pro: {windows: [{limit: 60}, {limit: 1000, per: calendar_month}],\n" +
+		"    meters: {images: unlimited, tokens: unlimited}}\n" + moreTiers))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,8 +76,8 @@ func TestAPageHasAnOutcomeForEachEntry(t *testing.T) {
 func TestZeroIsARealNameIfThePolicyHasIt(t *testing.T) {
 	for _, c := range []struct{ policy, organization, want string }{
 		{"", `{"id": 0, "tier": 0}`, ""},
-		{"  '0': {windows: [{limit: 1}]}", `{"id": 0, "tier": 0}`, "0"},
-		{"  '0': {windows: [{limit: 1}]}", `{"id": "", "tier": 0}`, ""},
+		{"  '0': {windows: [{limit: 1}], meters: {images: none, tokens: none}}", `{"id": 0, "tier": 0}`, "0"},
+		{"  '0': {windows: [{limit: 1}], meters: {images: none, tokens: none}}", `{"id": "", "tier": 0}`, ""},
 		{"organizations: {'0': {tier: pro}}", `{"id": 0, "tier": ""}`, "0"},
 	} {
 		o := decodeEntry(value(`{"tier": "pro", "organization": `+c.organization+`}`), Hash{}, decodingPolicy(t, c.policy))

@@ -15,7 +15,7 @@ func plans(t *testing.T, keyDay, organizationDay int) *Policy {
 	t.Helper()
 	p, err := Parse(fmt.Appendf(nil, `
 tiers:
-  free: {windows: [{limit: 10}]}
+  free: {windows: [{limit: 10}], meters: {tokens: none}}
   pro:
     windows: [{limit: 60, per: 1m}, {limit: 900, per: calendar_day}]
     meters: {tokens: [{limit: 5000, per: calendar_month}]}

@@ -24,27 +24,22 @@ func (l *Layer) Override() *Override { return l.override }
 // SharesPlan reports whether a key's entry names OrganizationTier.
 func (l *Layer) SharesPlan() bool { return l.shares }
 
-// Layers are the sources of a key's plan, from the most general to the most specific.
-type Layers struct {
-	Tier         *limiter.Tier // that of the call, or the default tier; it applies if nothing else names one
-	Organization *Organization // that of the entry, or else of the lookup; may be nil
-	LookedUp     *Layer        // may be nil
-	Listed       *Layer        // may be nil
-}
-
 var emptyLayer Layer
 
-// Resolve returns the key's tier, with its own limits, its quota and its billing day. That day is also
-// returned by itself, as 0 if no layer names one. shared says that the key has no limits of its own,
-// and the tier is then its organization's.
+// ResolveLayers combines the sources of a key's plan. From the most general to the most specific, they are
+// the tier of the call or the default tier, the key's organization, its lookup and its entry in the policy.
+// Any of them may be nil.
 //
-// The tier is nil if no layer has one, or if the entry's windows can't be combined with that tier's.
-func (l Layers) Resolve() (tier *limiter.Tier, renewsOn uint8, shared bool) {
-	lookedUp, listed, o := cmp.Or(l.LookedUp, &emptyLayer), cmp.Or(l.Listed, &emptyLayer), l.Organization
+// It returns the key's tier, with its own limits, its quota and its billing day. That day is also returned
+// by itself, as 0 if no layer names one. shared says that the key has no limits of its own, and the tier is
+// then its organization's. The tier is nil if no layer has one, or if the entry's windows can't be combined
+// with that tier's.
+func ResolveLayers(base *limiter.Tier, o *Organization, lookedUp, listed *Layer) (tier *limiter.Tier, renewsOn uint8, shared bool) {
+	lookedUp, listed = cmp.Or(lookedUp, &emptyLayer), cmp.Or(listed, &emptyLayer)
 	tier, renewsOn = cmp.Or(listed.Tier, lookedUp.Tier), cmp.Or(listed.RenewsOn, lookedUp.RenewsOn)
 	switch {
 	case o == nil:
-		tier = listed.override.over(cmp.Or(tier, l.Tier))
+		tier = listed.override.over(cmp.Or(tier, base))
 	case listed.shares, tier == nil && !listed.override.limitsUsage():
 		return o.Tier, o.RenewsOn, true
 	case tier == nil: // the organization's count enforces the rest of its plan

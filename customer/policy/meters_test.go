@@ -16,11 +16,12 @@ var withMeters = fmt.Sprintf(`
 tiers:
   std:
     windows: [{limit: 60}]
+    concurrent: none
     meters:
       tokens: [{limit: 100000}, {limit: 2000000, per: 1d}]
       search: [{limit: 10}]
 keys:
-  - {sha256: %x, meters: {tokens: [{limit: 5000000, per: 2d}], images: [{limit: 3}]}}
+  - {sha256: %x, meters: {tokens: [{limit: 5000000, per: 1d}], images: [{limit: 3}]}}
   - {sha256: %x, windows: [{limit: 5}]}
 `, sha256.Sum256([]byte("own-meters")), sha256.Sum256([]byte("own-windows")))
 
@@ -37,7 +38,7 @@ func TestOwnLimitsReplaceOnlyWhatTheyName(t *testing.T) {
 	p := mustParse(t, withMeters)
 	for key, want := range map[string]string{
 		"other":       "=60/1m;search=10/1m;tokens=100000/1m,2000000/1d",
-		"own-meters":  "=60/1m;images=3/1m;search=10/1m;tokens=5000000/2d",
+		"own-meters":  "=60/1m;images=3/1m;search=10/1m;tokens=100000/1m,5000000/1d",
 		"own-windows": "=5/1m;search=10/1m;tokens=100000/1m,2000000/1d",
 	} {
 		r, err := p.Resolve(key, "")
@@ -51,7 +52,7 @@ func TestOwnLimitsReplaceOnlyWhatTheyName(t *testing.T) {
 	if got := p.Meters(); !slices.Equal(got, []string{"images", "search", "tokens"}) {
 		t.Errorf("the meters are %v", got)
 	}
-	if p.Longest() != 48*time.Hour || p.LargestLimit() != 5_000_000 || !slices.Contains(p.Periods(), 24*time.Hour) {
+	if p.Longest() != 24*time.Hour || p.LargestLimit() != 5_000_000 || !slices.Contains(p.Periods(), 24*time.Hour) {
 		t.Errorf("longest is %v, largest %d, periods %v", p.Longest(), p.LargestLimit(), p.Periods())
 	}
 }
@@ -84,7 +85,7 @@ func TestProblemsOfMeters(t *testing.T) {
 		"{a: [{limit: 1}], a: [{limit: 2}]}": "is given twice",
 		"{tokens: {limit: 1}}":               "tiers.free.meters.tokens: must be a list",
 		"{tokens: }":                         "tiers.free.meters.tokens: ",
-		"{tokens: []}":                       "must have 1 to 4 windows",
+		"{tokens: []}":                       "is an empty list: write 1 to 4 windows, unlimited or none",
 		"{tokens: [{limit: 0}]}":             "tiers.free.meters.tokens[0].limit: ",
 		"{" + strings.Join(many, ", ") + "}": "meters.m64: too many meters",
 	} {

@@ -21,7 +21,7 @@ func TestKeysHaveOrganizations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r, err := p.Resolve("a", ""); err != nil || r.Organization == nil || r.Organization.Name != "acme" || r.Organization.Tier.Limit() != 9 || r.Tier.Limit() != 1 {
+	if r, err := p.Resolve("a", ""); err != nil || r.Organization == nil || r.Organization.Name != "acme" || r.Organization.Tier.Limit() != 9 || r.Tier.Limit() != 9 || !r.OrganizationOnly {
 		t.Errorf("a: %+v, %v", r, err)
 	}
 	for _, key := range []string{"b", "unlisted", "acme"} {
@@ -102,9 +102,8 @@ func TestWrongKeysWithOnlyTheirOrganizationsLimits(t *testing.T) {
 		`tier: "@organization"`:                     "keys[0].organization: is required",
 		`tier: "@organization", organization: acne`: "keys[0].organization: must be the name of an organization",
 		`tier: @organization, organization: acme`:   "needs quotes",
-		`tier: "@Organization", organization: acme`: `write "@organization"`,
-		`tier: organization, organization: acme`:    `write "@organization"`,
-		`organization: acme`:                        `write "@organization"`,
+		`tier: "@Organization", organization: acme`: "leave it out for a key that shares its organization's plan",
+		`tier: organization, organization: acme`:    "leave it out for a key that shares its organization's plan",
 		valid + ", windows: [{limit: 1}]":           "keys[0].windows: cannot be set",
 		valid + ", concurrent: 1":                   "keys[0].concurrent: cannot be set",
 		valid + ", meters: {tokens: [{limit: 1}]}":  "keys[0].meters: cannot be set",

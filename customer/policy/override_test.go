@@ -63,7 +63,7 @@ keys:
 }
 
 func TestOverrideProblems(t *testing.T) {
-	const file = "tiers: {free: {windows: [{limit: 1}]}}\nkeys:\n- {sha256: %, @}\n"
+	const file = "tiers: {free: {windows: [{limit: 1}], concurrent: 1}}\nkeys:\n- {sha256: %, @}\n"
 	for wrong, want := range map[string]string{
 		"windows: []":           "line 3: keys[0].windows: is an empty list: write 1 to 4 windows, or unlimited",
 		"windows: [{per: 1s}]":  "line 3: keys[0].windows[0].limit: is required",

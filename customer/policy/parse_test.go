@@ -37,6 +37,7 @@ tiers:
       - limit: 5
       - {limit: 100, per: 1h}
       - {limit: 1000000000, per: 1d}
+    concurrent: none
   "pro-2": {windows: [{limit: 7, per: 500ms}], concurrent: 3, max_body: 10MB}
 default_tier: pro-2
 keys:

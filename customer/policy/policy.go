@@ -189,7 +189,7 @@ func (p *Policy) add(t *limiter.Tier) {
 // call names, or limits for [ParseCallLimits], or "".
 //
 // The tier is the one that the directory has for the key or its organization; if it has none, the one that the call
-// names; else the default tier. See [Layers].
+// names; else the default tier. See [ResolveLayers].
 //
 // The error is [ErrUnknownTier] if the call names a tier that does not exist, and a
 // [*CallLimitsError] if it brings limits that are wrong or not allowed, even if the directory has a tier for the
@@ -243,7 +243,7 @@ func (p *Policy) ListedIn(hash [sha256.Size]byte, tier *limiter.Tier) Resolution
 		return Resolution{}
 	}
 	r := Resolution{Status: e.status, Known: true, Index: e.index, SHA256: hash, Entry: &p.layers[e.layer], Organization: p.organizationOf(e)}
-	r.Tier, r.RenewsOn, r.OrganizationOnly = Layers{Tier: tier, Organization: r.Organization, Listed: r.Entry}.Resolve()
+	r.Tier, r.RenewsOn, r.OrganizationOnly = ResolveLayers(tier, r.Organization, nil, r.Entry)
 	if r.Tier == nil && tier != p.defaultTier { // the entry's windows don't fit that tier
 		return p.Listed(hash)
 	}

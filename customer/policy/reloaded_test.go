@@ -8,7 +8,7 @@ import (
 
 func TestRemovedTiersAreKeptOnlyForLookups(t *testing.T) {
 	const lookup = "\nkey_lookup: {url: 'http://127.0.0.1/keys'}"
-	first := mustParse(t, "tiers: {a: {windows: [{limit: 1}]}, old: {windows: [{limit: 5, per: 2d}, {limit: 9, per: calendar_month}], meters: {tokens: [{limit: 7}]}}}"+lookup)
+	first := mustParse(t, "tiers: {a: {windows: [{limit: 1}], meters: {tokens: none}}, old: {windows: [{limit: 5, per: 2d}, {limit: 9, per: calendar_month}], meters: {tokens: [{limit: 7}]}}}"+lookup)
 	file := mustParse(t, "tiers: {a: {windows: [{limit: 2}]}}"+lookup)
 	p := mustParse(t, "tiers: {b: {windows: [{limit: 3}]}}"+lookup).KeepingTiersOf(file.KeepingTiersOf(first))
 

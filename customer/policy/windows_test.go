@@ -43,6 +43,7 @@ func TestKeysInheritKindsAndZones(t *testing.T) {
 tiers:
   shop:
     time_zone: Asia/Tokyo
+    concurrent: 1
     windows: [{limit: 2, per: 1s, burst: 40}, {limit: 100, per: calendar_month}]
     meters: {fixed: [{limit: 5, per: 1h, fixed: true}], sliding: [{limit: 5}]}
 keys:
