@@ -177,7 +177,7 @@ func runNode(ctx context.Context, config server.Config, hangups <-chan os.Signal
 func (f *serveFlags) add(to *pflag.FlagSet) {
 	to.StringVar(&f.grpc, "grpc", cli.DefaultGRPC, "listen `address` for gRPC calls from gateways and clients")
 	to.StringVar(&f.http, "http", "127.0.0.1:7080", "listen `address` for HTTP calls from gateways and clients, or empty to turn the port off")
-	to.StringVar(&f.httpTokenFile, "http-token-file", "", "`file` with tokens for the X-Sluice-Token header, one per line. Every call to --http except health checks then needs a token, and gateways can set the tier and cost on /v1/auth")
+	to.StringVar(&f.httpTokenFile, "http-token-file", "", "`file` with tokens for the X-Sluice-Token header, one per line. Every call to --http except health checks then needs a token, and gateways can set a tier or a cost of 0 on /v1/auth")
 	to.BoolVar(&f.httpFields, "http-ietf-headers", false, "add the RateLimit and RateLimit-Policy headers to HTTP and Envoy responses")
 	to.BoolVar(&f.envoyRateLimit, "envoy-ratelimit", true, "serve Envoy's rate limit service on the gRPC port")
 	to.BoolVar(&f.envoyAuthz, "envoy-authz", true, "serve Envoy's external authorization (ext_authz) on the gRPC port")

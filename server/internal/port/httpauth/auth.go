@@ -23,7 +23,7 @@ import (
 // Headers of /v1/auth that are not part of the API contract.
 const (
 	TierHeader   = "X-Sluice-Tier"      // request of a trusted caller: the key's tier
-	CostHeader   = "X-Sluice-Cost"      // request of a trusted caller: units that the request costs, as 1 or 1;tokens=2000
+	CostHeader   = "X-Sluice-Cost"      // request: units that the request costs, as 1 or 1;tokens=2000
 	ScopeHeader  = "X-Sluice-Scope"     // request with the query scoped=1: the scope that the gateway appended to the key
 	LeaseHeader  = "X-RateLimit-Lease"  // answer: id of the run's lease
 	BodyHeader   = "X-RateLimit-Body"   // answer with deny_status: the denial's real body, on one line
@@ -132,8 +132,7 @@ func (s *Server) decideItem(ctx context.Context, requestID string, item decide.I
 }
 
 // readRequest returns the parameters in the headers and the query. key is the API key. The error is one line for the caller. Even
-// then the result is not nil, and has the parameters that were valid. Tier and cost are read only if the caller has a valid
-// token; else the cost is 1.
+// then the result is not nil, and has the parameters that were valid.
 func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) {
 	a := &authRequest{item: decide.Item{Key: key, Cost: 1, HasCost: true, Explain: s.Fields}, ttl: defaultTTL}
 	a.item.IdempotencyKey = idempotencyKeyOf(r)
@@ -151,19 +150,29 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 	if keyname.IsAddress(key) {
 		a.item.Key = keyOfAddress(a.item.Key, query.Get("address") == "1")
 	}
-	if s.Tokens == nil { // only a caller that has shown a token may set the tier and the cost
-		s.ignoreHeaders(r)
-		return a, nil
+	if err := a.readUnits(r.Header); err != nil {
+		s.warn(r, &s.badUnits, "rejecting /v1/auth requests: "+err.Error())
+		return a, err
 	}
-	a.item.Tier = r.Header.Get(TierHeader)
-	if cost := r.Header.Get(CostHeader); cost != "" {
+	return a, s.checkTrust(r, &a.item)
+}
+
+// readUnits sets the tier, the cost and the meters that the headers name.
+func (a *authRequest) readUnits(h http.Header) error {
+	for _, name := range [...]string{TierHeader, CostHeader} {
+		if len(h[name]) > 1 { // one may be the client's
+			return fmt.Errorf("%s: must not be repeated: make the gateway replace its client's header", name)
+		}
+	}
+	a.item.Tier = valueOf(h, TierHeader)
+	if cost := valueOf(h, CostHeader); cost != "" {
 		units, meters, err := contract.ParseCost(cost)
 		if err != nil {
-			return a, fmt.Errorf("%s: %w", CostHeader, err)
+			return fmt.Errorf("%s: %w", CostHeader, err)
 		}
 		a.item.Cost, a.item.Meters = units, api.Meters(meters)
 	}
-	return a, nil
+	return nil
 }
 
 // cutScope splits a key of the form KEY/SCOPE, and returns any other key as it is, with no scope.

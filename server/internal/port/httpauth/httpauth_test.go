@@ -133,11 +133,33 @@ func TestCallersWithATokenSetTierAndCost(t *testing.T) {
 	}
 }
 
-// If no tokens are configured, an empty token is not accepted.
-func TestNobodyIsTrustedWithoutTokens(t *testing.T) {
+// Without tokens, a caller can only raise its own cost.
+func TestCostCountsWithoutTokens(t *testing.T) {
 	r := start(t, func(c *server.Config) { c.HTTPTokenFile = "" })
-	r.auth("", "X-Api-Key", key, "X-Sluice-Tier", "pro", "X-Sluice-Token", "").wants(t, 200, "", "X-RateLimit-Limit", "2")
-	r.auth("", "X-Api-Key", key, "X-Sluice-Tier", "pro", "X-Sluice-Cost", "0").wants(t, 200, "", "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "0")
+	for _, header := range [][2]string{{"X-Sluice-Tier", "pro"}, {"X-Sluice-Cost", "0"}} {
+		for _, path := range []string{"", "?lease=1"} {
+			if a := r.auth(path, "X-Api-Key", key, header[0], header[1], "X-Sluice-Token", token); a.status != 400 ||
+				!strings.Contains(a.body, header[0]) || !strings.Contains(a.body, "--http-token-file") {
+				t.Errorf("%s: %+v", header, a)
+			}
+		}
+		r.auth("?deny_status=403", "X-Api-Key", key, header[0], header[1]).wants(t, 403, "", "X-RateLimit-Status", "400")
+	}
+	r.auth("", "X-Api-Key", key, "X-Sluice-Cost", "2").wants(t, 200, "", "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "0")
+}
+
+// A gateway that adds its cost to the client's header would otherwise lose it.
+func TestRepeatedCostIsRejected(t *testing.T) {
+	r := start(t, nil)
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+r.node.HTTPAddr()+"/v1/auth", nil)
+	req.Header = http.Header{"X-Api-Key": {key}, "X-Sluice-Token": {token}, "X-Sluice-Cost": {"1", "2"}}
+	resp, err := r.client.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if resp.Body.Close(); resp.StatusCode != http.StatusBadRequest {
+		t.Errorf("status %d", resp.StatusCode)
+	}
 }
 
 // nginx passes on only 401 and 403, without a body. Headers have the status and body for the client.
@@ -240,18 +262,18 @@ func TestRunOfATierWithoutRunsIsForbidden(t *testing.T) {
 		`{"success":false,"error":"forbidden","message":"The tier of this API key has no concurrent runs."}`+"\n", "Retry-After", "")
 }
 
-// On a port without tokens, all keys of a gateway get the default tier. The log must say so.
-func TestIgnoredTierIsLogged(t *testing.T) {
+// Only the gateway's clients see the error, so the log must have it too.
+func TestRejectedTierIsLogged(t *testing.T) {
 	var log logText
 	r := start(t, func(c *server.Config) { c.Log, c.HTTPTokenFile = slog.New(slog.NewTextHandler(&log, nil)), "" })
-	lines := func() int { return strings.Count(log.String(), "from a caller are ignored") }
+	lines := func() int { return strings.Count(log.String(), "needs a token") }
 	if r.auth("", "X-Api-Key", key); lines() != 0 {
-		t.Errorf("nothing was ignored:\n%s", &log)
+		t.Errorf("nothing was rejected:\n%s", &log)
 	}
 	for range 3 {
 		r.auth("", "X-Api-Key", key, "X-Sluice-Tier", "pro")
 	}
-	if lines() != 1 || !strings.Contains(log.String(), "the node has no --http-token-file") {
+	if lines() != 1 || !strings.Contains(log.String(), "start the nodes with --http-token-file") {
 		t.Errorf("the log of three requests with a tier:\n%s", &log)
 	}
 	if strings.Contains(log.String(), token) || strings.Contains(log.String(), key) {

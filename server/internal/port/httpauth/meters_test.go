@@ -114,3 +114,11 @@ func TestJSONWithTooManyMeters(t *testing.T) {
 		}
 	})
 }
+
+func TestMetersCountWithoutTokens(t *testing.T) {
+	r := startWithMeters(t, func(c *server.Config) { c.HTTPTokenFile = "" })
+	r.auth("", "X-Api-Key", key, "X-Sluice-Cost", "1;tokens=40").wants(t, 200, "", "X-RateLimit-Remaining-Tokens", "60")
+	if a := r.auth("", "X-Api-Key", key, "X-Sluice-Cost", "0;tokens=40"); a.status != 400 {
+		t.Errorf("a cost of 0: %+v", a)
+	}
+}

@@ -20,11 +20,11 @@ paths:
     get:
       operationId: auth
       summary: Check a request using only its headers, for forward-auth gateways
-      description: "The node ignores the request body. A caller that sends a valid X-Sluice-Token can also set the tier and the cost."
+      description: "The node ignores the request body. A caller can also set the cost, and with a valid X-Sluice-Token the tier."
       security: &shown [{bearer: []}, {apiKey: []}, {bearer: [], token: []}, {apiKey: [], token: []}]
       parameters: &asked
-        - {name: X-Sluice-Tier, in: header, schema: {type: string}, description: "The key's tier. The node uses this header only if the caller sends a valid X-Sluice-Token."}
-        - {name: X-Sluice-Cost, in: header, schema: {type: string, example: "1;tokens=2000"}, description: "The request's cost, optionally followed by amounts for up to 8 meters. Each number can be from 0 to 1000000000. The node uses this header only if the caller sends a valid X-Sluice-Token."}
+        - {name: X-Sluice-Tier, in: header, schema: {type: string}, description: "The key's tier. A node without --http-token-file rejects this header with 400."}
+        - {name: X-Sluice-Cost, in: header, schema: {type: string, example: "1;tokens=2000"}, description: "The request's cost, optionally followed by amounts for up to 8 meters. Each number can be from 0 to 1000000000. A node without --http-token-file rejects a cost of 0 with 400, also if meters follow."}
         - {name: deny_status, in: query, schema: {type: string, enum: ["401", "403"]}, description: "Makes the node return this status for every denial. The status and body that the gateway should send to its client are then in the X-RateLimit-Status and X-RateLimit-Body headers."}
         - {name: lease, in: query, schema: {type: string, enum: ["0", "1"]}, description: "Set to 1 to count the request against the key's concurrency limit."}
         - {name: wait, in: query, schema: {type: string, default: 1s}, description: "How long the node can take to decide after the request has arrived, from 10ms to 1s. After this time, the node responds with 503. If the value is invalid, the node logs a warning and uses 1s."}

@@ -60,6 +60,7 @@ type Server struct {
 	http           *http.Server
 	mux            routes.Mux
 	badWaits       throttle.Throttle
+	badUnits       throttle.Throttle
 	strangeQueries throttle.Throttle
 	lastQuery      atomic.Pointer[parsedQuery]
 	date           dateCache

@@ -1,6 +1,7 @@
 package httpauth
 
 import (
+	"errors"
 	"log/slog"
 	mathrand "math/rand/v2"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"github.com/overten/sluice/internal/web/probes"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/proto/autherror"
+	"github.com/overten/sluice/server/internal/decide"
 )
 
 // TokenHeader is the header with the port's token. Authorization can't carry it, because on /v1/auth
@@ -69,16 +71,23 @@ func (s *Server) refuseGateway(w http.ResponseWriter, r *http.Request) {
 	a.writeError(w, contract.Error{Code: contract.ServiceUnavailable})
 }
 
-// ignoreHeaders counts and logs that a port without tokens ignores the request's tier and cost, if it
-// has either. The log line helps to find a gateway whose keys all get the default tier.
-func (s *Server) ignoreHeaders(r *http.Request) {
-	if s.Guard == nil || valueOf(r.Header, TierHeader) == "" && valueOf(r.Header, CostHeader) == "" {
-		return
+// checkTrust returns an error if a port without tokens gets a tier or a cost of 0, which a gateway's
+// client may have sent to escape its limit. Any other cost can only hurt its sender.
+//
+// The error is a denial with status 400, so no gateway takes it for an outage and fails open.
+func (s *Server) checkTrust(r *http.Request, item *decide.Item) error {
+	var what string
+	switch {
+	case s.Tokens != nil:
+		return nil
+	case item.Tier != "":
+		what = TierHeader + ": a tier"
+	case item.Cost == 0:
+		what = CostHeader + ": a cost of 0"
+	default:
+		return nil
 	}
-	cause := secure.WrongToken
-	if valueOf(r.Header, TokenHeader) == "" {
-		cause = secure.NoToken
-	}
-	s.Guard.Refuse(cause, r.RemoteAddr, TierHeader+" and "+CostHeader+" from a caller are ignored",
-		slog.String("reason", "the node has no --http-token-file"))
+	message := what + " needs a token: start the nodes with --http-token-file, and make the gateway send " + TokenHeader
+	s.warn(r, &s.badUnits, "rejecting /v1/auth requests: "+message)
+	return errors.New(message)
 }
