@@ -150,6 +150,7 @@ func (t *Tier) addMeters(specs []MeterSpec) error {
 		}
 		m, err := newTier(TierSpec{
 			Name: t.spec.Name, Windows: spec.Windows, Shadow: t.spec.Shadow, Kind: t.spec.MeterKinds[spec.Name], Zone: t.spec.Zone,
+			PeriodsOnly: t.spec.PeriodsOnly,
 		})
 		if err != nil {
 			return fmt.Errorf("meters[%d]: %w", i, err)

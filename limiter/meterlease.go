@@ -35,9 +35,9 @@ func (s *meterTally) reserve(a *Acquisition) {
 }
 
 // leaseTier returns what a lease notes of its tier: the name, or the Ref if a key's own limits may have meters that the name does not tell, or
-// if a settlement needs its renewal day, its time zone or the kind of its window.
+// if a settlement needs its renewal day, its time zone, the kind of its window or TierSpec.PeriodsOnly.
 func (t *Tier) leaseTier() string {
-	if len(t.meters) > 0 || t.renewsOn > 1 || t.zone != nil || !t.spec.Kind.IsSliding() {
+	if len(t.meters) > 0 || t.renewsOn > 1 || t.zone != nil || !t.spec.Kind.IsSliding() || t.periodsOnly {
 		return t.ref
 	}
 	return t.spec.Name

@@ -35,7 +35,7 @@ type Sealer struct {
 	partitions int
 }
 
-// NewSealer returns the Sealer for a table of n partitions.
+// NewSealer returns the Sealer for a table of n partitions. Pairs need n to be at most 32,768.
 func NewSealer(s Secrets, n int) *Sealer {
 	newMAC := func() any { return &macState{Hash: hmac.New(sha256.New, s.seal[:])} }
 	return &Sealer{macs: &sync.Pool{New: newMAC}, tier: s.identity, partitions: n}
@@ -46,6 +46,10 @@ type macState struct {
 	hash.Hash
 	room [maxIDBytes]byte // whatever is passed to a hash.Hash escapes to the heap
 }
+
+// secondIsReservation is added to the partition of a pair's second lease if only that one is a
+// reservation. A node that doesn't know the flag finds no such partition, and handles only the first lease.
+const secondIsReservation = 1 << 15
 
 // The first byte of a lease id.
 const (
@@ -127,6 +131,9 @@ func (s *Sealer) Pair(first, second string) string {
 	if !bytes.Equal(a[27:43], b[27:43]) {
 		a[0] |= byte(Member) << roleShift
 	}
+	if a[0]&versionMask == leaseVersion && b[0]&versionMask == reservationVersion {
+		b[1] |= secondIsReservation >> 8
+	}
 	a = append(append(a, b[1:19]...), b[43:]...)
 	return s.encode(a)
 }
@@ -161,6 +168,9 @@ func (s *Sealer) OpenSecond(id string) (ref LeaseRef, ok bool) {
 		subtle.XORBytes(b[27:43], b[27:43], b[3:19])
 	}
 	copy(b[1:19], b[leaseBody:])
+	if b[1]&(secondIsReservation>>8) != 0 {
+		b[0], b[1] = reservationVersion, b[1]&^(secondIsReservation>>8)
+	}
 	clear(b[19:27])
 	copy(b[43:leaseBody], b[leaseBody+18:])
 	return s.parse(b)

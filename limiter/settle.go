@@ -151,7 +151,7 @@ func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (m
 // nil. It invalidates record pointers.
 func (t *Table) settleExcess(p *partition, id Identity, l *Lease, limits *Tier, units uint32, now Instant) {
 	own := limits
-	if own == nil || own.spec.Kind.IsSliding() {
+	if own == nil || own.spec.Kind.IsSliding() && !own.periodsOnly {
 		own = l.Taken.tier()
 	}
 	t.countInHistory(p, id, own, excess{units, l.Taken.Units, l.Acquired}, now)
@@ -167,6 +167,7 @@ func (t Taken) tier() *Tier {
 // invalidates record pointers.
 func (t *Table) countInHistory(p *partition, id Identity, limits *Tier, more excess, now Instant) {
 	switch {
+	case limits.periodsOnly:
 	case limits.bucket != nil:
 		t.settleInBucket(p, id, limits, more.units, now)
 	case limits.fixedPer > 0:
@@ -257,6 +258,8 @@ func (s *leaseSet) taken(tier *Tier, units, retention uint32) Taken {
 func (ev *evaluation) take(l *Lease, set *leaseSet, units Cost) {
 	l.Acquired, l.Taken = ev.now, set.taken(ev.tier, uint32(units), ev.h.retention)
 	switch {
+	case ev.tier.periodsOnly: // the history has nothing to give back, as if the units had just left it
+		l.Acquired, l.Taken.Period = ev.now.Add(-MinPer), uint32(MinPer.Milliseconds())
 	case ev.tier.bucket != nil:
 		l.Taken.Period = uint32(ev.tier.bucket.refundWindow)
 	case ev.tier.fixedPer > 0:

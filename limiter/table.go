@@ -154,6 +154,9 @@ func (p *partition) admit(id Identity, ev *evaluation, cost Cost) {
 		p.admitToPeriods(id, ev, uint32(cost))
 	}
 	switch {
+	case ev.tier.periodsOnly:
+		ev.measureCalendar()
+		return
 	case ev.tier.bucket != nil:
 		k := p.readBucket(ev.tier.bucket, &ev.h, ev.now)
 		p.takeFromBucket(&k, ev.tier, uint32(cost))

@@ -79,6 +79,10 @@ type TierSpec struct {
 
 	UnlimitedRuns bool     // Concurrent is ignored: see [Tier.UnlimitedRuns]
 	Excluded      []string // meters that no call may name; none of them may be in Meters
+
+	// PeriodsOnly keeps the tier's units out of the key's history, so that the other windows of the same key
+	// don't see them. It applies to the requests, and to each meter, if these have only calendar windows.
+	PeriodsOnly bool
 }
 
 // A Tier is a named policy, checked and ready to decide by. It is immutable and may be shared.
@@ -104,6 +108,7 @@ type Tier struct {
 
 	hasCalendar  bool                 // one of the windows is a calendar window
 	anyCalendar  bool                 // the same, with the windows of the meters
+	periodsOnly  bool                 // see TierSpec.PeriodsOnly
 	renewsOn     uint8                // the day on which months begin
 	calendarTick [calendarUnits]int64 // ms: the quantum of the windows with each unit; 0: there is none
 	fastPart     *Tier                // for checkCalendarFast: see withoutCalendar
@@ -141,7 +146,7 @@ func (w window) isCalendar() bool { return w.kind == calendarWindow }
 // spec.Windows, and takes DefaultRunRetryHint if RetryHint is 0.
 func NewTier(spec TierSpec) (*Tier, error) {
 	meters, longestName := spec.Meters, MaxTierName
-	if spec.Meters = nil; len(meters) > 0 {
+	if spec.Meters = nil; len(meters) > 0 || spec.Variant != "" { // a variant may have left out the meters
 		longestName = MaxLimitsName
 	}
 	if spec.Name == "" || len(spec.Name) > longestName {
@@ -194,6 +199,7 @@ func newTier(spec TierSpec) (*Tier, error) {
 		}
 		t.addWindow(i, w)
 	}
+	t.periodsOnly = spec.PeriodsOnly && t.longest == 0 && t.bucket == nil
 	// A key's own history counts its hits even if no sliding window reads them, and needs a valid retention.
 	t.quantum, t.longest = max(t.quantum, 1), slidingRetention(t.longest)
 	if t.plainPer = noPer; t.n == 1 && t.windows[0].kind == slidingWindow {

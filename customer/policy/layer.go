@@ -65,6 +65,7 @@ func ResolveLayers(base *limiter.Tier, o *Organization, lookedUp, listed *Layer)
 //	=600/1m;20      a customer's custom limits
 //	VARIANT         the limits of a listed key: see Override.over
 //	VARIANT-only    the same without the tier's other limits: see Override.within
+//	rates, quotas   the two parts of a tier for a request in a scope: see Policy.SplitQuotas
 //
 // A node leaves out a layer that it doesn't know, because it may not have the latest policy yet.
 const layerSeparator = "~"
@@ -125,6 +126,9 @@ func (p *Policy) layerOver(base *limiter.Tier, layer, ref string) *limiter.Tier 
 	if IsCallLimits(layer) {
 		t, _ := p.customized(base, layer, ref)
 		return t
+	}
+	if layer == ratesLayer || layer == quotasLayer {
+		return p.partOf(base, layer, ref)
 	}
 	variant, only := strings.CutSuffix(layer, onlySuffix)
 	switch o := p.overrides[variant]; {

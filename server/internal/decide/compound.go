@@ -21,7 +21,7 @@ const maxConcurrentKeys = 256
 // countsOf appends an item and its companions to room, which must be empty. The place of each is its
 // index in the result.
 func (r *resolver) countsOf(room []resolved, it *resolved) []resolved {
-	counts := r.appendCompanions(append(room, *it), it)
+	counts := r.appendCompanions(append(room, *it), 0)
 	counts[0].place = 0
 	return counts
 }
@@ -48,6 +48,9 @@ func (c *Call) decideCompoundHere(it *resolved, item *Item, r *Result, now limit
 func (c *Call) recordCompound(counts []resolved, results []Result, item *Item, by decidedBy) Result {
 	c.recordTogether(counts, results, item, by)
 	alignEarlyRetries(results)
+	if last := len(counts) - 1; counts[last].hasOnlyQuotas {
+		joinWindows(&results[0], &results[last])
+	}
 	for i := 1; i < len(results); i++ {
 		results[0].fold(&results[i], c.service.Sealer)
 	}

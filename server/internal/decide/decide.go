@@ -300,7 +300,7 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 		r.Subject, r.DeniedCalendar = it.subject, it.deniedCalendar(r)
 		r.delayEarlyRetry(settlingTime())
 	}
-	if by.overruled || c.followUp || it.asksAgain || it.notACustomer {
+	if by.overruled || c.followUp || it.asksAgain || it.notACustomer || it.hasOnlyQuotas && passes {
 		return
 	}
 	if r.Lease != nil {

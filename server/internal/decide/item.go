@@ -16,7 +16,7 @@ import (
 // reference to its strings, so they may share the memory of a message.
 type Item struct {
 	Key   string
-	Scope string // gives the key a separate count, under Key + "/" + Scope, but never its organization
+	Scope string // gives the key separate rate limits and slots, under Key + "/" + Scope: see scope.go
 	Tier  string // a tier's name, or limits; "": the policy says it
 	// Organization is the ID of the key's organization if the key has no limits of its own. It counts
 	// only if the caller has looked up the key itself, and Tier is then the organization's.

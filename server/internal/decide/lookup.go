@@ -125,6 +125,9 @@ func (r *resolver) prepareFinish(it *resolved, item *Item, pending *lookup.Pendi
 	it.unfinished = &unfinished{mayRejoin: mayRejoin}
 	if r.rules.hasFallback {
 		it.unfinished.fallback = r.service.Hasher.Key(keyname.UnverifiedKey(item.countedKey()))
+		if item.Scope != "" {
+			it.unscopedFallback = r.service.Hasher.Key(keyname.UnverifiedKey(item.Key))
+		}
 	}
 	if pending != nil {
 		r.await(it, it.listed, pending, planAfter(pending, r.rules.policy))

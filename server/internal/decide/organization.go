@@ -24,28 +24,35 @@ import (
 //     fails, and the cluster gives back what the other has taken.
 //   - The checks of one key in a batch are decided in their order (compound.go).
 //   - A key that may not be used has no companion, so it learns nothing about its organization.
-//   - A run gets one lease ID, which renews, settles and ends the leases of all its counts.
+//   - A run gets one lease ID, which renews, settles and ends the organization's lease too.
 
-// maxCounts is how many counts one item can take from.
-const maxCounts = 2
+// maxCounts is how many counts one item can take from: its own, its organization's, and that of its
+// quotas if it has a scope.
+const maxCounts = 3
 
 // ForProxy says that the call is a proxy's, about one request of a customer. Such a call never only
 // reads usage, and the IDs of its runs are unique among all keys. Call it before the call decides.
 func (c *Call) ForProxy() { c.resolver.forProxy = true }
 
 // hasCompanions reports whether an item takes from more than one count.
-func (r *resolver) hasCompanions(it *resolved) bool {
+func (r *resolver) hasCompanions(it *resolved) bool { return it.addsQuotas || r.needsOrganization(it) }
+
+func (r *resolver) needsOrganization(it *resolved) bool {
 	return it.addsOrganization && (r.forProxy || !it.readsUsage())
 }
 
-// appendCompanions appends the companions of key to all. The place of each is its index there.
-func (r *resolver) appendCompanions(all []resolved, key *resolved) []resolved {
-	if !r.hasCompanions(key) {
-		return all
+// appendCompanions appends the companions of all[i]. The place of each is its index in the result.
+func (r *resolver) appendCompanions(all []resolved, i int) []resolved {
+	if r.needsOrganization(&all[i]) {
+		all = append(all, r.organizationOf(&all[i]))
+		all[len(all)-1].place = len(all) - 1
 	}
-	organization := r.organizationOf(key)
-	organization.place = len(all)
-	return append(all, organization)
+	if all[i].addsQuotas {
+		quotas := r.splitQuotas(&all[i])
+		quotas.place = len(all)
+		all = append(all, quotas)
+	}
+	return all
 }
 
 // organizationOf returns the companion that takes from a key's organization what the key takes from
@@ -78,7 +85,7 @@ func (r *resolver) keysOf(organization *resolved, all []resolved) (keys []*resol
 	for i := range all {
 		switch it := &all[i]; {
 		case it.isMember() && it.key == organization.key,
-			r.hasCompanions(it) && r.service.Hasher.Organization(it.plan.Organization.Name) == organization.key:
+			r.needsOrganization(it) && r.service.Hasher.Organization(it.plan.Organization.Name) == organization.key:
 			keys = append(keys, it)
 		}
 	}

@@ -45,6 +45,11 @@ type resolved struct {
 	organizationExtra limiter.Cost // what the organization takes beyond cost
 	runOwner          limiter.Key  // of a companion: the key among whose runs the run ID is unique, or zero
 
+	// See scope.go.
+	unscoped, unscopedFallback limiter.Key // the key's counts without its scope; zero if it has none
+	addsQuotas                 bool        // it needs a companion for its quotas
+	hasOnlyQuotas              bool        // it is that companion
+
 	unfinished *unfinished // nil unless resolver.finish has work to do
 
 	lease          *peer.Call     // what the cluster is asked for a run or its lease; nil for a check
@@ -147,7 +152,7 @@ func (r *resolver) use(it *resolved, plan account.Plan) {
 		plan = account.Plan{}
 	}
 	it.plan, it.key, it.tier, it.refused, it.subject = plan, it.named, plan.Tier, plan.Refusal(), plan.Subject()
-	it.listedOrganization, it.addsOrganization, it.sponsor = false, false, 0
+	it.listedOrganization, it.addsOrganization, it.addsQuotas, it.sponsor = false, false, false, 0
 	if it.refused != limiter.ReasonNone {
 		return
 	}
@@ -155,6 +160,7 @@ func (r *resolver) use(it *resolved, plan account.Plan) {
 		r.chooseCount(it)
 	}
 	r.classify(it)
+	it.addsQuotas = it.scopeOf != 0 && it.sharesQuotas()
 }
 
 // resolveUnits validates what the item takes. The item must have a plan.

@@ -24,7 +24,8 @@ func (r *resolver) noteRoom(it *resolved, item *Item, of *policy.Resolution) {
 	}
 	it.isMadeUp = of.LookUp && !keyname.IsAPIKey(item.Key)
 	if item.Scope != "" {
-		it.scopeOf = r.service.Hasher.Key(item.Key).Sponsor()
+		it.unscoped = r.service.Hasher.Key(item.Key)
+		it.scopeOf = it.unscoped.Sponsor()
 	}
 }
 

@@ -44,7 +44,7 @@ func (c *Call) Together(items []Item, results []Result) error {
 		return err
 	}
 	for i := range items {
-		all = c.resolver.appendCompanions(all, &all[i])
+		all = c.resolver.appendCompanions(all, i)
 	}
 	defer c.noteDenials(items, results)
 	return c.decideCounts(all, results)

@@ -11,6 +11,6 @@
 //
 // If the port has tokens, every request but a health check needs one in [TokenHeader].
 //
-// A client can set any header that its gateway passes on. So the tier and the cost of a request are
-// read only on a port with tokens, whose gateways must set or remove these headers themselves.
+// A client can set any header that its gateway passes on. So a tier and a cost of 0 are accepted only
+// on a port with tokens, whose gateways must set or remove these headers themselves.
 package httpauth

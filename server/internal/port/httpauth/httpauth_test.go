@@ -151,9 +151,9 @@ func TestCostCountsWithoutTokens(t *testing.T) {
 // A gateway that adds its cost to the client's header would otherwise lose it.
 func TestRepeatedCostIsRejected(t *testing.T) {
 	r := start(t, nil)
-	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+r.node.HTTPAddr()+"/v1/auth", nil)
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, r.url+"/v1/auth", nil)
 	req.Header = http.Header{"X-Api-Key": {key}, "X-Sluice-Token": {token}, "X-Sluice-Cost": {"1", "2"}}
-	resp, err := r.client.Do(req)
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}

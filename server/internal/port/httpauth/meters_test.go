@@ -17,13 +17,18 @@ import (
 	"github.com/overten/sluice/server/internal/decide"
 )
 
-func startWithMeters(t *testing.T) *rig {
+func startWithMeters(t *testing.T, changes ...func(*server.Config)) *rig {
 	t.Helper()
 	p, err := policy.Parse([]byte("tiers: {std: {windows: [{limit: 5}], concurrent: 1, meters: {tokens: [{limit: 100, per: 1h}], web-search: [{limit: 1}]}}}\ncall_limits: {}"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return start(t, func(c *server.Config) { c.Policy, c.HTTPFields = p, true })
+	return start(t, func(c *server.Config) {
+		c.Policy, c.HTTPFields = p, true
+		for _, change := range changes {
+			change(c)
+		}
+	})
 }
 
 func (r *rig) authWithCost(query, cost string) answer {

@@ -29,7 +29,7 @@ paths:
         - {name: lease, in: query, schema: {type: string, enum: ["0", "1"]}, description: "Set to 1 to count the request against the key's concurrency limit."}
         - {name: wait, in: query, schema: {type: string, default: 1s}, description: "How long the node can take to decide after the request has arrived, from 10ms to 1s. After this time, the node responds with 503. If the value is invalid, the node logs a warning and uses 1s."}
         - {name: ttl, in: query, schema: {type: string, default: 30s}, description: "The time to live of the run's lease, from 1s to 10m."}
-        - {name: scoped, in: query, schema: {type: string, enum: ["0", "1"]}, description: "Set to 1 if the key has the form KEY/SCOPE. Each scope then has its own count, but uses the tier and status of KEY."}
+        - {name: scoped, in: query, schema: {type: string, enum: ["0", "1"]}, description: "Set to 1 if the key has the form KEY/SCOPE. Each scope then has its own rate limits and concurrency slots, but shares the tier, the quotas and the status of KEY."}
         - {name: address, in: query, schema: {type: string, enum: ["0", "1"]}, description: "Set to 1 if your gateway has replaced the client's key with ip: and the client's address, as in ip:203.0.113.7. All IPv6 addresses of a /64 network share one count. Without this parameter, a key that begins with ip: gets 401."}
         - {name: X-Sluice-Scope, in: header, schema: {type: string}, description: "The SCOPE part of the key, for use with scoped=1. A key that doesn't end with this scope is treated as an ordinary key."}
       responses: &decided

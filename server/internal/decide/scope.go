@@ -1,0 +1,52 @@
+package decide
+
+import (
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/policy"
+)
+
+// A scope separates rate limits and slots, but not quotas. If the key's tier has quotas, the scope's
+// count gets only the rest of the tier. A companion takes the quotas from the count that the key has
+// without a scope. For a run that is a reservation, because the slots belong to the scope.
+//
+// A lease ID has room for two leases. If the key also has an organization, the ID stands for the scope
+// and the organization, and the quotas keep what the run has reserved.
+
+// sharesQuotas reports whether an item with a scope and an active plan has quotas that count without
+// the scope.
+func (it *resolved) sharesQuotas() bool {
+	return !it.countsForOrganization() && policy.HasQuotas(it.tier)
+}
+
+// splitQuotas removes the quotas from a scoped item's tier, and returns the companion that has them.
+func (r *resolver) splitQuotas(key *resolved) resolved {
+	rates, quotas := r.rules.policy.SplitQuotas(key.tier)
+	key.tier = rates.For(key.tier.Class())
+	it := key.companion()
+	it.key, it.tier, it.scopeOf, it.sponsor, it.hasOnlyQuotas = key.unscoped, quotas, 0, 0, true
+	if key.plan.Counts == account.FallbackCount {
+		it.key = key.unscopedFallback
+	}
+	r.classify(&it)
+	if l := it.lease; l != nil {
+		l.NoSlot, l.HasCost = true, true
+		l.SetEstimates(key.estimatesOfQuotas(), it.meters)
+	}
+	return it
+}
+
+// estimatesOfQuotas returns the names of the amounts that a scoped run's settlement may lower in its
+// quotas. A reservation's default would include the cost.
+func (it *resolved) estimatesOfQuotas() (names []string) {
+	for i := 0; i < len(it.meters) && !it.addsOrganization; i++ {
+		names = append(names, it.meters[i].Name)
+	}
+	return names
+}
+
+// joinWindows gives the results of a scope and of its quotas the windows of both, which are those of
+// the key's tier.
+func joinWindows(scope, quotas *Result) {
+	scope.Windows = append(scope.Windows, quotas.Windows...)
+	quotas.Windows = scope.Windows
+}
