@@ -287,7 +287,8 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if it.refused == limiter.ReasonNone {
 		c.resolver.describeTier(it, r)
 	}
-	if it.refused == limiter.ReasonNone && item.Rule == nil && (r.Limit == limiter.MaxLimit || r.Windows != nil || r.Meters != nil || r.Lease != nil) {
+	mayHide := r.Limit == limiter.MaxLimit || r.Windows != nil || r.Meters != nil || r.Lease != nil
+	if mayHide && it.refused == limiter.ReasonNone && !it.ofRule { // the port computes with a rule's numbers
 		r.hideAbsentLimits(it.tier)
 	}
 	r.DecidedAt = by.wall.UnixNano()
