@@ -75,7 +75,7 @@ func policyOfCombinations(required bool) string {
 tiers:
   small: {windows: [{limit: 5, per: 1h}], concurrent: 1}
   two: {windows: [{limit: 6, per: 1h}, {limit: 9, per: 2h}], concurrent: 2}
-  none: {windows: [{limit: 4, per: 1h}]}
+  none: {windows: [{limit: 4, per: 1h}], concurrent: none}
   trial: {windows: [{limit: 3, per: 1h}], concurrent: 1, shadow: true}
 default_tier: small
 call_limits: {}

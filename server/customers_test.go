@@ -32,7 +32,7 @@ import (
 
 const customerTiers = `
 tiers:
-  free: {windows: [{limit: 2, per: 1h}], concurrent: 2}
+  free: {windows: [{limit: 2, per: 1h}], concurrent: 2, meters: {tokens: unlimited}}
   pro: {windows: [{limit: 6, per: 1h}], concurrent: 2, meters: {tokens: [{limit: 100, per: 1h}]}}
   company: {windows: [{limit: 8, per: 1h}], concurrent: 3, meters: {tokens: [{limit: 150, per: 1h}]}}
 default_tier: free

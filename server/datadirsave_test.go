@@ -60,9 +60,9 @@ var savedPolicy = fmt.Sprintf(`tiers:
     windows: [{limit: 1000, per: calendar_day}, {limit: 5000, per: calendar_month}]
     concurrent: 10
     meters: {tokens: [{limit: 10000, per: calendar_month}]}
-  bucket: {windows: [{limit: 1, per: 1h, burst: 100}]}
-  fixed: {windows: [{limit: 100, per: 12h, fixed: true}]}
-  zoned: {time_zone: Asia/Tokyo, windows: [{limit: 100, per: calendar_day}]}
+  bucket: {windows: [{limit: 1, per: 1h, burst: 100}], concurrent: none, meters: {tokens: unlimited}}
+  fixed: {windows: [{limit: 100, per: 12h, fixed: true}], concurrent: none, meters: {tokens: unlimited}}
+  zoned: {time_zone: Asia/Tokyo, windows: [{limit: 100, per: calendar_day}], concurrent: none, meters: {tokens: unlimited}}
 default_tier: sliding
 organizations:
   snapshot-org: {tier: sliding}

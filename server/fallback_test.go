@@ -20,8 +20,8 @@ import (
 const fallbackPolicy = `
 tiers:
   free: {windows: [{limit: 2, per: calendar_month}], concurrent: 1, meters: {tokens: [{limit: 50, per: calendar_day}], search: [{limit: 1}]}}
-  pro: {windows: [{limit: 100, per: calendar_month}], concurrent: 2, meters: {tokens: [{limit: 500, per: calendar_month}]}}
-  hourly: {windows: [{limit: 100, per: 1h}]}
+  pro: {windows: [{limit: 100, per: calendar_month}], concurrent: 2, meters: {search: unlimited, tokens: [{limit: 500, per: calendar_month}]}}
+  hourly: {windows: [{limit: 100, per: 1h}], concurrent: none, meters: {tokens: unlimited, search: unlimited}}
 default_tier: free
 key_lookup: {url: %q, prefixes: [sk_], ttl: 2s, max_stale: 4s, on_failure: default_tier}
 `

@@ -24,7 +24,7 @@ const goldenDir = "testdata/datadir1"
 const goldenPolicy = `
 tiers:
   ten: {windows: [{limit: 10, per: 10m}], concurrent: 3}
-  quota: {windows: [{limit: 60, per: 1m}, {limit: 100000, per: 24h}, {limit: 2000000, per: 30d}]}
+  quota: {windows: [{limit: 60, per: 1m}, {limit: 100000, per: 24h}, {limit: 2000000, per: 30d}], concurrent: none}
 `
 
 func TestGoldenFilesAreRead(t *testing.T) {

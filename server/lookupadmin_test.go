@@ -33,10 +33,10 @@ func newOperatorRigWith(t *testing.T, settings string) *operatorRig {
 	url := r.app.Serve(t, listen(t))
 	p, err := policy.Parse([]byte(`
 tiers:
-  free: {windows: [{limit: 1, per: 1h}]}
+  free: {windows: [{limit: 1, per: 1h}], concurrent: none}
   pro: {windows: [{limit: 10, per: 1h}], concurrent: 2}
   company: {windows: [{limit: 100, per: 1h}], concurrent: 5}
-  monthly: {windows: [{limit: 100, per: calendar_month}]}
+  monthly: {windows: [{limit: 100, per: calendar_month}], concurrent: none}
 default_tier: free
 call_limits: {limit: 1000, per: 1h, concurrent: 10}
 key_lookup: {url: "` + url + `", prefixes: [sk_], ` + strings.ReplaceAll(settings, "FEED", lookuptest.ChangesURL(url)) + `}

@@ -15,7 +15,7 @@ import (
 const metersPolicy = `
 tiers:
   ten: {windows: [{limit: 10, per: 10m}], concurrent: 3, meters: {tokens: [{limit: %d, per: 10m}], search: [{limit: 1, per: 10m}]}}
-  trial: {windows: [{limit: 10, per: 10m}], meters: {tokens: [{limit: 100, per: 10m}]}, shadow: true}
+  trial: {windows: [{limit: 10, per: 10m}], meters: {search: unlimited, tokens: [{limit: 100, per: 10m}]}, shadow: true, concurrent: none}
 default_tier: ten
 `
 

@@ -25,7 +25,7 @@ const (
 default_tier: free
 organizations: {listed: {tier: pro}}
 tiers:
-  free: {windows: [{limit: 1, per: calendar_month}]}
+  free: {windows: [{limit: 1, per: calendar_month}], concurrent: none}
   pro: {windows: [{limit: 200, per: calendar_month}], concurrent: 9}
   unlimited: {windows: [{limit: 600, per: 1m}], concurrent: 9}
 `

@@ -23,7 +23,7 @@ import (
 const quotaTiers = `
 tiers:
   month: {windows: [{limit: 2, per: calendar_month}], concurrent: 50, meters: {tokens: [{limit: 10, per: calendar_month}]}}
-  wide: {windows: [{limit: 1000, per: 1h}], concurrent: 50}
+  wide: {windows: [{limit: 1000, per: 1h}], concurrent: 50, meters: {tokens: unlimited}}
 organizations: {listed: {tier: month, renews_on: 9}}
 `
 

@@ -33,8 +33,8 @@ func newSetUsageRig(t *testing.T, prefixes string) *setUsageRig {
 	r := &setUsageRig{operatorRig: &operatorRig{t: t, app: new(lookuptest.App), nodes: newNodes(t)}, log: new(testlog.Log)}
 	p, err := policy.Parse([]byte(`
 tiers:
-  free: {windows: [{limit: 10, per: 1h}]}
-  daily: {windows: [{limit: 10, per: calendar_day}]}
+  free: {windows: [{limit: 10, per: 1h}], meters: {tokens: unlimited}}
+  daily: {windows: [{limit: 10, per: calendar_day}], meters: {tokens: unlimited}}
   pro:
     windows: [{limit: 60, per: 1h}, {limit: 1000, per: calendar_month}, {limit: 100, per: calendar_day}]
     meters: {tokens: [{limit: 5000, per: calendar_month}]}

@@ -37,7 +37,7 @@ func inUsageRig(t *testing.T, test func(t *testing.T, r *usageRig)) {
 		var err error
 		if r.policy, err = policy.Parse([]byte(`
 tiers:
-  free: {windows: [{limit: 5, per: 1h}]}
+  free: {windows: [{limit: 5, per: 1h}], concurrent: none, meters: {tokens: unlimited, search: unlimited}}
   pro:
     windows: [{limit: 10, per: 1h}, {limit: 100, per: calendar_month}]
     concurrent: 2

@@ -15,8 +15,8 @@ import (
 
 const supportPolicy = `
 tiers:
-  free: {windows: [{limit: 2, per: 1m}]}
-  wide: {windows: [{limit: 1100, per: 1h}]}
+  free: {windows: [{limit: 2, per: 1m}], meters: {tokens: unlimited}}
+  wide: {windows: [{limit: 1100, per: 1h}], meters: {tokens: unlimited}}
   plan: {windows: [{limit: 3, per: calendar_month}], meters: {tokens: [{limit: 500, per: calendar_month}]}}
 default_tier: free
 organizations: {listed: {tier: plan}}

@@ -15,7 +15,7 @@ import (
 func TestInspectShowsTheTierLastUsed(t *testing.T) {
 	const base = `
 tiers:
-  free: {windows: [{limit: 60}]}
+  free: {windows: [{limit: 60}], meters: {tokens: unlimited}}
   login: {windows: [{limit: 3, per: 15m}], meters: {tokens: [{limit: 9}]}}
 call_limits: {}
 `

@@ -27,7 +27,7 @@ const policyFile = `
 tiers:
   free: {windows: [{limit: 2, per: 1m}], concurrent: 1}
   pro:  {windows: [{limit: 60, per: 1m}], concurrent: 2}
-  none: {windows: [{limit: 60, per: 1m}]}
+  none: {windows: [{limit: 60, per: 1m}], concurrent: none}
 default_tier: free
 keys:
   - {sha256: "%s", status: revoked}

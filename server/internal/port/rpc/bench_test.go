@@ -85,11 +85,11 @@ func checkIn(tier, key string) *sluicev1.CheckRequest {
 // benchmarked has the tiers of the policy that nodes have by default, one with meters, and lets calls bring limits.
 const benchmarked = `
 tiers:
-  free: {windows: [{limit: 10}], concurrent: 2}
-  pro: {windows: [{limit: 60}], concurrent: 10}
-  enterprise: {windows: [{limit: 600}], concurrent: 50}
-  idempotent: {windows: [{limit: 600}], concurrent: 50}
-  metered: {windows: [{limit: 600}], meters: {tokens: [{limit: 100000}], search: [{limit: 600}]}}
+  free: {windows: [{limit: 10}], concurrent: 2, meters: {tokens: unlimited, search: unlimited}}
+  pro: {windows: [{limit: 60}], concurrent: 10, meters: {tokens: unlimited, search: unlimited}}
+  enterprise: {windows: [{limit: 600}], concurrent: 50, meters: {tokens: unlimited, search: unlimited}}
+  idempotent: {windows: [{limit: 600}], concurrent: 50, meters: {tokens: unlimited, search: unlimited}}
+  metered: {windows: [{limit: 600}], meters: {tokens: [{limit: 100000}], search: [{limit: 600}]}, concurrent: none}
 default_tier: free
 call_limits: {}
 `

@@ -114,7 +114,7 @@ func TestAKeyNamedAsItsOrganization(t *testing.T) {
 
 // A shadow tier denies no call over several keys, and counts what it would have denied.
 func TestCheckAllOfAShadowTier(t *testing.T) {
-	r := serve(t, strings.Replace(small, "tiers:", "tiers:\n  trial: {windows: [{limit: 1, per: 1m}], shadow: true}", 1))
+	r := serve(t, strings.Replace(small, "tiers:", "tiers:\n  trial: {windows: [{limit: 1, per: 1m}], shadow: true, concurrent: none}", 1))
 	for range 3 {
 		if a := r.checkAll(t, &sluicev1.CheckRequest{Key: "org", Tier: "trial"}, &sluicev1.CheckRequest{Key: "k"}); !a.GetAllowed() || !a.GetDecisions()[0].GetAllowed() {
 			t.Errorf("got %v", a)

@@ -23,8 +23,8 @@ func retryPolicy(statusOfOwn1 string) string {
 default_tier: ten
 tiers:
   ten:   {windows: [{limit: 10, per: 1h}], meters: {tokens: [{limit: 100, per: 1h}], images: [{limit: 100, per: 1h}]}}
-  other: {windows: [{limit: 10, per: 1h}]}
-  one:   {windows: [{limit: 1, per: 1s}]}
+  other: {windows: [{limit: 10, per: 1h}], meters: {tokens: unlimited, images: unlimited}}
+  one:   {windows: [{limit: 1, per: 1s}], meters: {tokens: unlimited, images: unlimited}}
 organizations: {acme: {tier: ten}}
 keys:
   - {sha256: %q, organization: acme, tier: ten, status: %s}

@@ -21,8 +21,8 @@ import (
 var metered = fmt.Sprintf(`
 tiers:
   std: {windows: [{limit: 3}], concurrent: 1, meters: {tokens: [{limit: 100}, {limit: 500, per: 1h}], search: [{limit: 1, per: 10s}]}}
-  trial: {windows: [{limit: 3}], concurrent: 1, meters: {tokens: [{limit: 100}]}, shadow: true}
-  plain: {windows: [{limit: 3}]}
+  trial: {windows: [{limit: 3}], concurrent: 1, meters: {search: unlimited, tokens: [{limit: 100}]}, shadow: true}
+  plain: {windows: [{limit: 3}], concurrent: none, meters: {tokens: unlimited, search: unlimited}}
 default_tier: std
 organizations: {acme: {tier: std}}
 keys:
