@@ -39,8 +39,8 @@ var ambiguousPeriods = []struct {
 	pattern *regexp.Regexp
 	problem string
 }{
-	{regexp.MustCompile(`^1?M$`), "is ambiguous: write 1m for a minute, calendar_month for a quota that resets every month, " +
-		"or 30d for the last 30 days"},
+	{regexp.MustCompile(`^1?M$`), "is ambiguous: write 1m for a minute, calendar_month for a quota that " +
+		"resets every month, or 30d for the last 30 days"},
 	{regexp.MustCompile(`^(?i:1?(?:mo|mon|mth|months?|monthly))$`), "is ambiguous: write calendar_month for a quota that " +
 		"resets every month, or 30d for the last 30 days"},
 	{regexp.MustCompile(`^(?i:d|day|daily)$`), "is ambiguous: write calendar_day for a quota that resets at midnight, " +

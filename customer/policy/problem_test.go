@@ -70,6 +70,8 @@ func TestProblems(t *testing.T) {
 		{"tier with a blank name", "tiers: {a b: {windows: [{limit: 1}]}}\n", "line 1: tiers[0]: a tier's name must be text of 1 to 64 letters, digits, _ and -"},
 		{"tier with a long name", "tiers: {" + strings.Repeat("a", 65) + ": {windows: [{limit: 1}]}}\n", "line 1: tiers[0]: a tier's name must be text of 1 to 64 letters, digits, _ and -"},
 		{"default tier in capitals", oneTier + "default_tier: FREE\n", "line 2: default_tier: must be the name of a tier that is defined under tiers: write free"},
+		{"default tier with a period", oneTier + "default_tier: free.\n", "line 2: default_tier: must be the name of a tier that is defined under tiers: write free"},
+		{"default tier in full width", oneTier + "default_tier: ｆｒｅｅ\n", "line 2: default_tier: must be the name of a tier that is defined under tiers: write free"},
 		{"default tier unknown", oneTier + "default_tier: pro\n", "line 2: default_tier: must be the name of a tier that is defined under tiers"},
 		{"default tier empty", oneTier + "default_tier:\n", "line 2: default_tier: must be text, is empty"},
 		{"a default tier with a problem is one problem", tierWith("{windows: []}") + "default_tier: free\nkeys: [{sha256: " + a + ", tier: free}]\n", "line 2: tiers.free.windows: is an empty list: write 1 to 4 windows, or unlimited"},

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/limiter"
@@ -146,9 +147,9 @@ func (b *builder) tierName(f field) string {
 	if _, ok := b.declared[name]; ok {
 		return name
 	}
-	hint := ""
+	hint, bare := "", strings.Trim(norm.NFKC.String(name), " \t\n.,;")
 	for tier := range b.declared {
-		if strings.EqualFold(tier, strings.TrimSpace(name)) && Showable(tier) {
+		if strings.EqualFold(tier, bare) && Showable(tier) {
 			hint = ": write " + tier
 		}
 	}

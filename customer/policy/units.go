@@ -79,7 +79,8 @@ func (b *builder) duration(f field, fallback, lo, hi time.Duration) time.Duratio
 		return fallback
 	}
 	if d < lo || d > hi {
-		b.Report(f, "must be from %s to %s, is %s", limiter.FormatPeriod(lo), limiter.FormatPeriod(hi), limiter.FormatPeriod(d))
+		b.Report(f, "must be from %s to %s, is %s",
+			limiter.FormatPeriod(lo), limiter.FormatPeriod(hi), limiter.FormatPeriod(d))
 		return fallback
 	}
 	if _, plain := ParsePeriod(f.Value.Value); !plain {

@@ -79,7 +79,8 @@ func (e *expander) countAlias(alias *yaml.Node) (int, *Problem) {
 	size, complete := e.sizes[alias.Alias]
 	if !complete {
 		return 0, &Problem{Line: alias.Line, Text: fmt.Sprintf(
-			"this alias is inside the value that it refers to, which begins on line %d: move or remove it", alias.Alias.Line)}
+			"this alias is inside the value that it refers to, which begins on line %d: move or remove it",
+			alias.Alias.Line)}
 	}
 	e.changed = true
 	if e.repeated += size; e.repeated > e.limit {
@@ -97,7 +98,8 @@ func (e *expander) merge(mapping *yaml.Node) *Problem {
 	for i := 0; i < len(mapping.Content); i += 2 {
 		if name := mapping.Content[i]; isMergeKey(name) && at >= 0 {
 			return &Problem{Line: name.Line, Text: fmt.Sprintf(
-				"<< is given twice, first on line %d: write one list, as in <<: [*first, *second]", mapping.Content[at].Line)}
+				"<< is given twice, first on line %d: write one list, as in <<: [*first, *second]",
+				mapping.Content[at].Line)}
 		} else if isMergeKey(name) {
 			at = i
 		}

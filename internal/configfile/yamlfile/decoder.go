@@ -50,8 +50,8 @@ func (m Mapping) Get(name string) Field {
 // Len returns how many known fields the mapping has.
 func (m Mapping) Len() int { return len(m.byName) }
 
-// A Decoder reads values strictly, and collects the problems. It continues after a problem, so that one reading finds all of them.
-// Its own problems repeat no value but short numbers.
+// A Decoder reads values strictly, and collects the problems. It continues after a problem, so that one
+// reading finds all of them. Its own problems repeat no value but short numbers.
 //
 // A method that reads a field returns false if the field is absent, which is no problem, or if it has reported one.
 type Decoder struct {

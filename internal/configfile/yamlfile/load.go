@@ -39,8 +39,8 @@ type Format struct {
 	MaxDepth int    // how deep values may nest
 	// MaxRepeated is how many values all aliases together may stand for.
 	MaxRepeated int
-	// Lenient is for the files of another program: the caller resolves aliases by that program's rules, and documents after the
-	// first are ignored. A problem then quotes the name of an alias that has no anchor.
+	// Lenient is for the files of another program: the caller resolves aliases by that program's rules, and
+	// documents after the first are ignored. A problem then quotes the name of an alias that has no anchor.
 	Lenient bool
 }
 
@@ -52,9 +52,9 @@ type Document struct {
 	Expanded bool
 }
 
-// Load parses data, which is UTF-8, or UTF-16 with a byte-order mark. Unless f is Lenient, it rejects a second document and
-// resolves aliases and merge keys, so that a node may then be in several places of the result. The YAML library needs hundreds
-// of bytes for each value, so the caller must limit the size of data.
+// Load parses data, which is UTF-8, or UTF-16 with a byte-order mark. Unless f is Lenient, it rejects a
+// second document and resolves aliases and merge keys, so that a node may then be in several places of the
+// result. The YAML library needs hundreds of bytes for each value, so the caller must limit the size of data.
 func (f Format) Load(data []byte) (Document, *Problem) {
 	text := textfile.Decode(data)
 	if line, cause := textfile.Check(text); cause != "" {

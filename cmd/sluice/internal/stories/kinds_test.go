@@ -17,8 +17,8 @@ var pacificMidnight = time.Date(2000, time.January, 1, 8, 0, 0, 0, time.UTC)
 
 const kindsPolicy = `
 tiers:
-  bucket: {windows: [{limit: 1, per: 10s, burst: 3}]}
-  fixed: {windows: [{limit: 3, per: 10m, fixed: true}]}
+  bucket: {windows: [{limit: 1, per: 10s, burst: 3}], meters: {tokens: none}}
+  fixed: {windows: [{limit: 3, per: 10m, fixed: true}], meters: {tokens: none}}
   zoned:
     time_zone: America/Los_Angeles
     windows: [{limit: 3, per: calendar_day}]
