@@ -47,7 +47,7 @@ func TestSharedCallsOfOneKey(t *testing.T) {
 		if err := protojson.Unmarshal(c.Response, response); err != nil {
 			t.Fatal(err)
 		}
-		headers, denial := Headers{}.ForClient(nil, meteredResult(response.GetDecision(), c.Meters, time.UnixMilli(int64(c.Now*1000))))
+		headers, denial := Headers{}.ForClient(nil, meteredResult(response.GetDecision(), c.Meters, time.UnixMilli(int64(cases.Now*1000))))
 		Set(h, headers)
 		for name, want := range c.Headers {
 			if got := h.Get(name); got != want {
