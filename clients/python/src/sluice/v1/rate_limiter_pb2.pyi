@@ -31,6 +31,7 @@ class Reason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REASON_KEY_SUSPENDED: _ClassVar[Reason]
     REASON_TABLE_FULL: _ClassVar[Reason]
     REASON_LOOKUP_PENDING: _ClassVar[Reason]
+    REASON_NOT_IN_PLAN: _ClassVar[Reason]
 
 class Exactness(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -53,6 +54,7 @@ REASON_KEY_REVOKED: Reason
 REASON_KEY_SUSPENDED: Reason
 REASON_TABLE_FULL: Reason
 REASON_LOOKUP_PENDING: Reason
+REASON_NOT_IN_PLAN: Reason
 EXACTNESS_UNSPECIFIED: Exactness
 EXACTNESS_EXACT: Exactness
 EXACTNESS_RECOVERING: Exactness
