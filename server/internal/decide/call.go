@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/proto/rpcerror"
@@ -47,7 +48,8 @@ type Call struct {
 	pooled   *deferredList // the memory of deferred; nil until it is needed
 	permits  permits       // of the decisions of this node
 
-	span     Span // nil: the call is not traced
+	span     Span        // nil: the call is not traced
+	spanName *peer.Trace // see trace
 	stripe   metrics.Stripe
 	tally    metrics.Tally
 	denied   topkeys.Picker // for sluice top, as busy

@@ -41,12 +41,13 @@ type Outcome struct {
 	Forwarded bool // another node decided
 }
 
-// trace returns the name of the call's span, nil if it has none.
+// trace returns the name of the call's span, nil if it has none. It is always the same pointer, by which
+// the cluster finds the calls that share a span.
 func (c *Call) trace() *peer.Trace {
-	if c.span == nil {
-		return nil
+	if c.span != nil && c.spanName == nil {
+		c.spanName = c.span.Trace()
 	}
-	return c.span.Trace()
+	return c.spanName
 }
 
 // outcomeOf returns the result of an item as an Outcome. forwarded says that another node decided. r must have no error. it.tier
