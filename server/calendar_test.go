@@ -78,7 +78,7 @@ func TestUnitsOfTheFirstCountOnTheThirtyFirst(t *testing.T) {
 func TestLookedUpBillingDays(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var app lookuptest.App
-		p := parsed(t, monthlyTiers+"  team: {windows: [{limit: 2, per: calendar_month}]}\ndefault_tier: plan\n"+
+		p := parsed(t, monthlyTiers+"  team: {windows: [{limit: 2, per: calendar_month}], meters: {tokens: unlimited}}\ndefault_tier: plan\n"+
 			"key_lookup: {url: '"+app.Serve(t, listen(t))+"', ttl: 2s}")
 		app.Set("sk_ann", `{"tier": "plan", "renews_on": "07", "organization": {"id": "acme", "tier": "team", "renews_on": 31}}`)
 		m := newNodes(t).launch("n", wallClockAt(p, midnight(2027, time.February, 28).Add(-time.Minute)), func(config *server.Config) {

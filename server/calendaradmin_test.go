@@ -44,7 +44,9 @@ func TestOperatorsSeeCalendarWindows(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		app, c := new(lookuptest.App), newNodes(t)
 		app.Set("sk_found", `{"tier": "plan", "name": "Found", "renews_on": 31, "organization": {"id": "org_1", "tier": "only", "renews_on": 9}}`)
-		text := clusterPolicy + `  only: {windows: [{limit: 50, per: calendar_month}]}
+		text := `tiers:
+  ten: {windows: [{limit: 10, per: 10m}], meters: {tokens: unlimited}}
+  only: {windows: [{limit: 50, per: calendar_month}], meters: {tokens: unlimited}}
   plan: {windows: [{limit: 20, per: 1s}, {limit: 100, per: calendar_month}], meters: {tokens: [{limit: 900, per: calendar_day}]}}
 default_tier: ten
 organizations: {acme: {tier: only, renews_on: 5}}

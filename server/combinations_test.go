@@ -65,8 +65,8 @@ func policyOfCombinations(required bool) string {
 	for round := range rounds {
 		fmt.Fprintf(organizations, "  acme-%d: {tier: two}\n", round)
 		for key, fields := range map[string]string{
-			"active": "tier: two, organization: acme-0", "own": "tier: two, windows: [{limit: 8, per: 1h}], concurrent: 3", "tried": "tier: trial",
-			"acme": "organization: acme-0", "suspended": "tier: two, status: suspended", "revoked": "tier: trial, status: revoked",
+			"active": "tier: two, organization: open", "own": "tier: two, windows: [{limit: 8, per: 1h}], concurrent: 3", "tried": "tier: trial",
+			"acme": "tier: small", "suspended": "tier: two, status: suspended", "revoked": "tier: trial, status: revoked",
 		} {
 			fmt.Fprintf(keys, "  - {sha256: %q, %s}\n", policy.HashKey(fmt.Sprintf("%s-%d", key, round)), fields)
 		}
@@ -77,10 +77,12 @@ tiers:
   two: {windows: [{limit: 6, per: 1h}, {limit: 9, per: 2h}], concurrent: 2}
   none: {windows: [{limit: 4, per: 1h}], concurrent: none}
   trial: {windows: [{limit: 3, per: 1h}], concurrent: 1, shadow: true}
+  open: {windows: unlimited, concurrent: unlimited}
 default_tier: small
 call_limits: {}
 require_known_keys: %t
 organizations:
+  open: {tier: open}
 %skeys:
 %s`, required, organizations, keys)
 }

@@ -346,7 +346,7 @@ func TestHeadersShowTheStrictestOfKeyAndOrganization(t *testing.T) {
 		c.app.Set("sk_b", inAcme)
 		for _, step := range [][3]string{
 			{"sk_a", "1;tokens=90", "200 6 5 100 10"}, {"sk_b", "1;tokens=10", "200 6 5 150 50"},
-			{"sk_b", "1;tokens=60", "429 6 5 150 50"}, {"sk_a", "4", "200 6 1  "}, {"sk_b", "1", "200 8 1  "}, {"sk_b", "7", "422 6 4  "},
+			{"sk_b", "1;tokens=60", "429 150 50 150 50"}, {"sk_a", "4", "200 6 1  "}, {"sk_b", "1", "200 8 1  "}, {"sk_b", "7", "422 6 4  "},
 		} {
 			code, h := c.ways[0].authorize(step[0], "", step[1])
 			got := fmt.Sprint(code, " ", h.Get("X-Ratelimit-Limit"), " ", h.Get("X-Ratelimit-Remaining"), " ",

@@ -150,8 +150,8 @@ func TestADryRunOfABatch(t *testing.T) {
 
 func TestARequestThatAnotherDescriptorDeniesIsNotMarked(t *testing.T) {
 	inDryRuns(t, []dryRunCustomer{{"dry", "key-dry", "company"}, {"real", "key", "company"}}, func(t *testing.T, r *dryRun) {
-		for i, keys := range [][]string{{"dry-a"}, {"dry-a", "real-a"}, {"dry-a", "real-a"}} {
-			req := &ratelimitv3.RateLimitRequest{Domain: "api", HitsAddend: 10}
+		for i, keys := range [][]string{{"dry-a", "real-a"}, {"dry-a", "real-b"}, {"dry-a", "real-a"}} {
+			req := &ratelimitv3.RateLimitRequest{Domain: "api", HitsAddend: []uint32{10, 1, 1}[i]}
 			for _, key := range keys {
 				req.Descriptors = append(req.Descriptors, &commonv3.RateLimitDescriptor{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: "api_key", Value: key}}})
 			}

@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -186,16 +185,16 @@ func TestTheFallbackOnlyAsksToRetrySoon(t *testing.T) {
 	})
 }
 
-func TestEachScopeHasItsOwnFallbackCount(t *testing.T) {
+func TestScopesShareTheQuotaOfTheFallbackCount(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFallback(t, 1).ways[0]
-		for _, scope := range []string{"a", "b"} {
-			for _, want := range []int{200, 200, 503} {
-				header := http.Header{"X-Api-Key": {"sk_a/" + scope}, "X-Sluice-Scope": {scope}, "X-Sluice-Token": {trustedToken}}
-				if code, _ := w.send(http.MethodGet, "/v1/auth?scoped=1", header); code != want {
-					t.Errorf("scope %s: got %d, want %d", scope, code, want)
-				}
+		for scope, want := range []int{200, 200, 503} {
+			if code, _ := w.inScope("sk_a", fmt.Sprint(scope), "", "1"); code != want {
+				t.Errorf("scope %d: got %d, want %d", scope, code, want)
 			}
+		}
+		if code, _ := w.authorize("sk_a", "", "1"); code != 503 {
+			t.Errorf("without a scope: got %d", code)
 		}
 	})
 }

@@ -37,7 +37,7 @@ func (s *shop) wantVerdict(req *adminv1.InspectRequest, status uint32, text stri
 }
 
 func TestTheApplicationCanBlockAListedKey(t *testing.T) {
-	file := planTiers + "  trial: {windows: [{limit: 600}], shadow: true}\nkeys:\n" +
+	file := planTiers + "  trial: {windows: [{limit: 600}], concurrent: none, shadow: true}\nkeys:\n" +
 		listedKey("sk_a", "tier: unlimited, name: Ann") + listedKey("sk_trial", "tier: trial") + listedKey("other", "tier: unlimited")
 	inShop(t, file, func(s *shop) {
 		for _, step := range []struct {

@@ -31,6 +31,11 @@ tiers:
 `
 )
 
+// withTier returns planTiers with a further tier, which is the only one that limits images.
+func withTier(tier string) string {
+	return strings.ReplaceAll(planTiers, "concurrent:", "meters: {images: unlimited}, concurrent:") + tier
+}
+
 // A shop is a cluster of three nodes whose customers and policy change.
 type shop struct {
 	*customers
@@ -148,17 +153,17 @@ func TestACustomerKeepsItsTierWhileTheNewOneIsMissing(t *testing.T) {
 			s.want("sk_a", 200, 300)
 		}
 		s.wantNote(true, "invalid_entry", "the policy has no tier legacy")
-		s.deploy(planTiers + legacyTier)
+		s.deploy(withTier(legacyTier))
 		s.bill(`"id": "o", "tier": "legacy"`, "sk_a")
 		s.want("sk_a", 200, 500)
 	})
 }
 
 func TestCustomersOutliveTheirTier(t *testing.T) {
-	inShop(t, planTiers+legacyTier, func(s *shop) {
+	inShop(t, withTier(legacyTier), func(s *shop) {
 		s.bill(`"id": "o", "tier": "legacy", "renews_on": 17`, "sk_old", "sk_new")
 		s.want("sk_old", 200, 500)
-		s.deploy(planTiers + strings.NewReplacer("legacy", "renamed", "images", "pictures").Replace(legacyTier))
+		s.deploy(strings.NewReplacer("legacy", "renamed", "images", "pictures").Replace(withTier(legacyTier)))
 		s.deploy(planTiers)
 		time.Sleep(6 * time.Second)
 		s.want("sk_old", 200, 500)
@@ -175,7 +180,7 @@ func TestCustomersOutliveTheirTier(t *testing.T) {
 		s.bill(`"id": "o", "tier": "pro"`, "sk_old", "sk_new")
 		s.wantNote(false, "removed_tier_in_use", "")
 		s.wantNote(true, "tier_removed", "legacy, renamed")
-		s.deploy(planTiers + legacyTier)
+		s.deploy(withTier(legacyTier))
 		s.wantNote(false, "tier_removed", "legacy")
 	})
 }
@@ -283,8 +288,8 @@ func TestARunKeepsItsLeaseWhenItsKeyMoves(t *testing.T) {
 }
 
 func TestANodeWarnsWhenAWindowStartsAgain(t *testing.T) {
-	inShop(t, planTiers+legacyTier, func(s *shop) {
-		s.deploy(planTiers + strings.Replace(legacyTier, "calendar_month", "30d", 1))
+	inShop(t, withTier(legacyTier), func(s *shop) {
+		s.deploy(withTier(strings.Replace(legacyTier, "calendar_month", "30d", 1)))
 		if lines := s.log.Lines("WARN", "tier legacy: calendar_month became 30d"); len(lines) != 3 {
 			s.t.Errorf("want a warning from each node, got %q", lines)
 		}

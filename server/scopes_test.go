@@ -58,7 +58,7 @@ func TestScopesShareTheQuotas(t *testing.T) {
 			w, key := c.ways[i%3], fmt.Sprint([]string{"own", "member"}[i/6], i%6)
 			w.authorize(key, "", "1;tokens=5")
 			for _, step := range [][3]string{
-				{"a", "2;tokens=100", "200 2 0"}, {"a", "1", "429 2 0"}, {"b", "1;tokens=100", "200 2 1"}, {"c", "1;tokens=100", "429 2 2"},
+				{"a", "2;tokens=100", "200 2 0"}, {"a", "1", "429 2 0"}, {"b", "1;tokens=100", "200 2 1"}, {"c", "1;tokens=100", "429 250 45"},
 				{"c", "2", "200 2 0"}, {"d", "1", "200 7 0"}, {"e", "1", "429 7 0"},
 			} {
 				code, h := w.inScope(key, step[0], "", step[1])

@@ -11,7 +11,7 @@ import (
 	"github.com/overten/sluice/server/admin/health"
 )
 
-const monthlyPlan = clusterPolicy + "  plan: {windows: [{limit: 100, per: calendar_month}], concurrent: 5, meters: {tokens: [{limit: 900, per: 1h}]}}\n"
+const monthlyPlan = clusterPolicy + "  plan: {windows: [{limit: 100, per: calendar_month}], concurrent: 5}\n"
 
 func usingPolicy(t *testing.T, text string) func(*server.Config) {
 	return func(c *server.Config) { c.Policy = parsed(t, text) }
