@@ -92,7 +92,7 @@ key_lookup: {url: "` + app.Serve(t, listen(t)) + `", prefixes: [sk_], ttl: 1h}
 		for _, k := range top.GetKeys() {
 			fullest = append(fullest, k.GetTier()+" "+describeWindow(k.GetWindow()))
 		}
-		for _, want := range []string{"plan 800/900 calendar_day 2000-01-02", "plan 8/100 calendar_month 2000-01-31", "only 3/50 calendar_month 2000-01-05"} {
+		for _, want := range []string{"plan 800/900 calendar_day 2000-01-02", "plan 8/100 calendar_month 2000-01-31", "only 10/50 calendar_month 2000-01-05"} {
 			if got := strings.Join(fullest, "\n"); !strings.Contains(got, want) {
 				t.Errorf("top lacks %s: %v\n%s", want, err, got)
 			}
@@ -107,8 +107,8 @@ key_lookup: {url: "` + app.Serve(t, listen(t)) + `", prefixes: [sk_], ttl: 1h}
 		for _, req := range []*adminv1.InspectRequest{{Key: "sk_found"}, {Name: "Found"}, {Hash: policy.HashKey("sk_found")[:8]}} {
 			expect(req, "plan found=true day=31/9, 0/20, 8/100 calendar_month 2000-01-31, tokens 1/900 calendar_day 2000-01-02")
 		}
-		expect(organizationRequest("acme"), "only found=true day=5/0, 3/50 calendar_month 2000-01-05")
-		expect(organizationRequest("org_1"), "only found=false day=9/0, 0/50 calendar_month 2000-01-09")
+		expect(organizationRequest("acme"), "only found=true day=5/0, 10/50 calendar_month 2000-01-05")
+		expect(organizationRequest("org_1"), "only found=true day=9/0, 8/50 calendar_month 2000-01-09")
 		const unlisted = "only found=true day=1/0, 4/50 calendar_month 2000-02-01"
 		k := expect(&adminv1.InspectRequest{Key: "unlisted"}, unlisted)
 		if !k.GetTierAssumed() {

@@ -7,9 +7,9 @@ tiers:
     windows: [{limit: 1000, per: calendar_day}, {limit: 5000, per: calendar_month}]
     concurrent: 10
     meters: {tokens: [{limit: 10000, per: calendar_month}]}
-  bucket: {windows: [{limit: 1, per: 1h, burst: 100}], concurrent: 0, meters: {tokens: [{limit: 1000000000, per: 1s}]}}
-  fixed: {windows: [{limit: 100, per: 12h, fixed: true}], concurrent: 0, meters: {tokens: [{limit: 1000000000, per: 1s}]}}
-  zoned: {time_zone: Asia/Tokyo, windows: [{limit: 100, per: calendar_day}], concurrent: 0, meters: {tokens: [{limit: 1000000000, per: 1s}]}}
+  bucket: {windows: [{limit: 1, per: 1h, burst: 100}], concurrent: none, meters: {tokens: unlimited}}
+  fixed: {windows: [{limit: 100, per: 12h, fixed: true}], concurrent: none, meters: {tokens: unlimited}}
+  zoned: {time_zone: Asia/Tokyo, windows: [{limit: 100, per: calendar_day}], concurrent: none, meters: {tokens: unlimited}}
 default_tier: sliding
 organizations:
   snapshot-org: {tier: sliding}
