@@ -15,8 +15,8 @@ def limiter_and_key(request, nodes):
         limiter.exclude_meter(key, "search")
     else:
         limiter = SyncSluice(nodes.target, timeout=10)
-    with limiter:
-        yield limiter, key
+    yield limiter, key
+    limiter.close()
 
 
 def test_a_plan_without_windows_shows_only_its_meters(limiter_and_key):

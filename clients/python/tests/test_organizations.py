@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from cluster import Cluster, new_key, wait_until
 
-from sluice import Key, LimitReached, Sluice, SyncSluice, Undecided, refusal
+from sluice import Key, LimitReached, Sluice, SyncSluice, Undecided, refusal, reserve_usage
 from sluice.call import Call
 
 POLICY = """
@@ -81,13 +81,13 @@ class Customer:
             return False
 
 
-@pytest.fixture(params=["own limits", "organization only", "organization only, and named"])
+@pytest.fixture(params=["own limits", "own limits, and named", "organization only", "organization only, and named"])
 def customer(request: pytest.FixtureRequest, limiter: SyncSluice) -> Customer:
     key, organization = f"sk_{new_key()}", Key(f"org-{new_key()}", "@organization")
-    own = {"tier": "own"} if request.param == "own limits" else {}
+    own = {"tier": "own"} if request.param.startswith("own limits") else {}
     entry = {**own, "organization": {"id": organization.key, "tier": "company"}}
     ENTRIES[hashlib.sha256(key.encode()).hexdigest()] = entry
-    customer = Customer(key, organization, [] if request.param == "organization only" else [organization], limiter)
+    customer = Customer(key, organization, [organization] if request.param.endswith("named") else [], limiter)
     wait_until(lambda: limiter.check(key, cost=0).allowed, "the key is not looked up")
     return customer
 
@@ -101,6 +101,20 @@ def test_the_organization_is_charged_and_settled_once(customer: Customer, limite
     assert (customer.left(), customer.has_slot()) == ((95, 9400), True)
     denial = limiter.check(customer.key, meters={"tokens": 9500}, also=customer.also)
     assert (denial.subject, denial.denied_by) == ("organization", "tokens")
+    assert not caplog.records
+
+
+def test_late_tokens_count_once_for_the_organization(customer: Customer, target: str, caplog: Any) -> None:
+    async def play() -> None:
+        limiter = Sluice(target, timeout=10)
+        async with reserve_usage(limiter, customer.key, {"max_tokens": 1000}, also=customer.also) as usage:
+            usage.add({"usage": {"total_tokens": 300}})
+            await usage.settle()
+            usage.add({"usage": {"total_tokens": 50}})
+        await limiter.close()
+
+    asyncio.run(play())
+    assert customer.left() == (99, 9650)
     assert not caplog.records
 
 

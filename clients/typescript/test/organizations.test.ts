@@ -15,7 +15,7 @@ tiers:
 key_lookup: {url: "${url}/keys", prefixes: [sk_]}
 `
 const unused = [100, 10_000]
-const forms = ['own limits', 'organization only', 'organization only, and named'] as const
+const forms = ['own limits', 'own limits, and named', 'organization only', 'organization only, and named'] as const
 
 /** By the hash of the key. */
 const entries: Record<string, object> = {}
@@ -29,8 +29,8 @@ class Customer {
   constructor(limiter: Sluice, form: (typeof forms)[number]) {
     this.limiter = limiter
     const organization = { id: this.organization.key, tier: 'company' }
-    entries[createHash('sha256').update(this.key).digest('hex')] = { ...(form === 'own limits' && { tier: 'own' }), organization }
-    this.options = { cost: 7, meters: { tokens: 2000 }, ttlMs: 600_000, also: form === 'organization only' ? [] : [this.organization] }
+    entries[createHash('sha256').update(this.key).digest('hex')] = { ...(form.startsWith('own limits') && { tier: 'own' }), organization }
+    this.options = { cost: 7, meters: { tokens: 2000 }, ttlMs: 600_000, also: form.endsWith('named') ? [this.organization] : [] }
   }
 
   /** Returns the organization's requests and tokens. */
