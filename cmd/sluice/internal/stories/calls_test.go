@@ -25,11 +25,13 @@ import (
 // A caller calls a method of RateLimiterService.
 type caller func(ctx context.Context, method string, req, res proto.Message) error
 
-func openGRPC(w *world, node int) sender {
-	conn := w.dialGRPC(w.nodes[node])
-	return program{w, func(ctx context.Context, method string, req, res proto.Message) error {
+func openGRPC(w *world, node int) sender { return program{w, w.grpcCaller(w.nodes[node])}.send }
+
+func (w *world) grpcCaller(node *server.Node) caller {
+	conn := w.dialGRPC(node)
+	return func(ctx context.Context, method string, req, res proto.Message) error {
 		return conn.Invoke(ctx, "/sluice.v1.RateLimiterService/"+method, req, res)
-	}}.send
+	}
 }
 
 func openJSON(w *world, node int) sender { return program{w, w.jsonCaller(w.nodes[node])}.send }

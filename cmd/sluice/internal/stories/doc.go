@@ -20,4 +20,9 @@
 //   - crowds_test.go has concurrent callers, restarts and floods.
 //   - anykey_test.go follows any_key through the nodes' own ports.
 //   - middleware_test.go puts the Go middleware in the place of the gateways.
+//
+// A property test sends the same requests through every port of a site, under generated policies:
+//
+//   - generated_test.go generates the policies, and model_test.go says what they mean.
+//   - everyport_test.go compares the ports with that model.
 package stories

@@ -26,6 +26,7 @@ import (
 // A site is three nodes and two gateways in front of an API.
 type site struct {
 	*world
+	api      string // its URL
 	gateways [2]string
 	client   httpClient
 	sent     atomic.Int64 // requests take turns between the gateways
@@ -51,24 +52,27 @@ func siteAPI(w http.ResponseWriter, r *http.Request) {
 // onSite runs test in a bubble, on a site with these two files. In the policy, APP stands for the URL
 // of w.app, and HASH(key) for the hash of a key.
 func onSite(t *testing.T, policyText, gatewayText string, test func(*site)) {
-	racetest.BubbleOnOneProcessor(t, func(t *testing.T) {
-		s := &site{world: &world{t: t, dir: t.TempDir()}}
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist and net/http leave timers behind
-		policyText = strings.ReplaceAll(policyText, "APP", s.serve(&s.app)+"/keys")
-		for strings.Contains(policyText, "HASH(") {
-			before, rest, _ := strings.Cut(policyText, "HASH(")
-			key, after, _ := strings.Cut(rest, ")")
-			policyText = before + policy.HashKey(key) + after
-		}
-		var err error
-		s.policy, err = policy.Load(s.write("policy.yaml", policyText))
-		s.must(err)
-		s.write("gateway.yaml", gatewayText)
-		s.startCluster(3)
-		api := s.serve(http.HandlerFunc(siteAPI))
-		s.gateways, s.client = [2]string{s.startGateway(api), s.startGateway(api)}, s.httpClient()
-		test(s)
-	})
+	racetest.BubbleOnOneProcessor(t, func(t *testing.T) { test(newSite(t, policyText, gatewayText)) })
+}
+
+// newSite must be called in a bubble.
+func newSite(t *testing.T, policyText, gatewayText string) *site {
+	s := &site{world: &world{t: t, dir: t.TempDir()}}
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist and net/http leave timers behind
+	policyText = strings.ReplaceAll(policyText, "APP", s.serve(&s.app)+"/keys")
+	for strings.Contains(policyText, "HASH(") {
+		before, rest, _ := strings.Cut(policyText, "HASH(")
+		key, after, _ := strings.Cut(rest, ")")
+		policyText = before + policy.HashKey(key) + after
+	}
+	var err error
+	s.policy, err = policy.Load(s.write("policy.yaml", policyText))
+	s.must(err)
+	s.write("gateway.yaml", gatewayText)
+	s.startCluster(3)
+	s.api = s.serve(http.HandlerFunc(siteAPI))
+	s.gateways, s.client = [2]string{s.startGateway(s.api), s.startGateway(s.api)}, s.httpClient()
+	return s
 }
 
 // A call is a client's request to a site. headers has names and values in turn.
