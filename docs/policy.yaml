@@ -17,8 +17,10 @@ tiers:
   #   `per`, which defaults to 1m. A request is allowed only if it fits in every window. This
   #   example sets a limit per minute and a limit per day:
   #       windows: [{limit: 60, per: 1m}, {limit: 10000, per: 1d}]
+  #   Without this field, the tier doesn't limit requests.
   # - concurrent: How many runs a key may have at the same time. A run is an in-flight request or
-  #   job that counts against this concurrency limit. Without this field, the tier allows no runs.
+  #   job that counts against this concurrency limit. If one plan has this field, every plan
+  #   needs a number, `unlimited` or `none`.
   # - max_body: The largest request body that `sluice gateway` accepts. Without this field, the tier
   #   doesn't limit the size.
   # - shadow: Set this to true for a dry run. Sluice then counts the tier's requests, but doesn't
@@ -47,8 +49,8 @@ default_tier: free
 # hash, run:
 #     printf %s "$KEY" | sha256sum
 #
-# An entry's `tier` takes precedence over a tier that the caller specifies. An entry without `tier`
-# gets the default tier. `status` is active (the default), suspended or revoked. For example:
+# An entry's `tier` takes precedence over a tier that the caller specifies. An entry changes only
+# what it names. `status` is active (the default), suspended or revoked. For example:
 #     - {sha256: "64 hex digits", tier: pro}
 #     - {sha256: "64 hex digits", status: revoked}
 #
@@ -56,7 +58,7 @@ default_tier: free
 #     - {sha256: "64 hex digits", tier: pro, windows: [{limit: 90}], concurrent: 20}
 #
 # A key can share the plan of an organization that is defined under `organizations`:
-#     - {sha256: "64 hex digits", organization: acme, tier: "@organization"}
+#     - {sha256: "64 hex digits", organization: acme}
 keys: []
 
 # Set this to true to reject unknown keys. With false, Sluice accepts any key, and each unknown key

@@ -43,7 +43,7 @@ func (e *Entry) SharesLimits() bool {
 // and it or its organization needs a tier that p lacks or doesn't allow. It allocates only for an error,
 // or for a quota or limits that were not used recently.
 func OfEntry(p *policy.Policy, e *Entry) (Plan, error) {
-	plan := Plan{Status: e.Key.Status, Source: Application}
+	plan := Plan{Status: e.Key.Status, Source: Application, Quota: e.Key.Quota}
 	lookedUp := policy.Layer{Quota: e.Key.Quota, RenewsOn: e.Key.RenewsOn}
 	var err error
 	if !e.SharesLimits() {

@@ -57,6 +57,7 @@ func TestAListedKeyGetsWhatItsEntryLeavesOutFromItsLookup(t *testing.T) {
 		{"windows: [{limit: 600}]", own, "pro 600 777 on day 17"},
 		{"windows: [{limit: 5, per: calendar_month}]", own, "pro 60 5 on day 17"},
 		{"tier: free, renews_on: 3", own, "free 10 777 on day 3"},
+		{"tier: free", account.Entry{Key: account.Terms{Tier: "weekly", Status: policy.Active, Quota: pro.Quota}}, "free 10 777 on day 0"},
 		{"organization: listed", own, "pro 60 777 on day 17, and free 10 100 of listed"},
 		{"name: A", member, "shares pro 60 777 on day 17 with acme"},
 		{"windows: [{limit: 7}]", member, "pro 7 on day 17, and pro 60 777 of acme"},

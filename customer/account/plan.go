@@ -22,6 +22,8 @@ type Plan struct {
 	Counts Counts
 	// RenewsOn is the key's billing day, or else its organization's. It is 0 if none is set.
 	RenewsOn uint8
+	// Quota is what the application returns for the key itself. Tier has the part of it that applies.
+	Quota limiter.Quota
 	// Organization is the key's organization, or the one that the plan belongs to. It is zero if there is none.
 	Organization policy.Organization
 
@@ -112,7 +114,7 @@ func (p Plan) Over(other Plan) Plan {
 func (p Plan) withLookup(lookedUp *Plan) Plan {
 	var layer policy.Layer
 	if lookedUp.Counts != SharedCount {
-		layer = policy.Layer{Tier: lookedUp.Tier, Quota: lookedUp.Tier.Quota()}
+		layer = policy.Layer{Tier: lookedUp.Tier, Quota: lookedUp.Quota}
 		if lookedUp.RenewsOn != lookedUp.Organization.RenewsOn { // else it is not the key's own
 			layer.RenewsOn = lookedUp.RenewsOn
 		}

@@ -24,7 +24,10 @@ type Answer struct {
 	// OrganizationOnly says that the key has no limits of its own. Its requests count only for the
 	// Organization, and Tier is the organization's.
 	OrganizationOnly bool
-	RenewsOn         uint8 // as in account.Plan
+
+	// These are as in account.Plan.
+	RenewsOn uint8
+	Quota    limiter.Quota
 }
 
 // Plan returns the key's plan.
@@ -32,7 +35,7 @@ func (a *Answer) Plan() account.Plan {
 	if !a.Answered {
 		return account.Unverified()
 	}
-	plan := account.Plan{Tier: a.Tier, Status: a.Status, RenewsOn: a.RenewsOn, Source: account.Application}
+	plan := account.Plan{Tier: a.Tier, Status: a.Status, RenewsOn: a.RenewsOn, Quota: a.Quota, Source: account.Application}
 	if a.Organization.Name != "" {
 		plan = plan.In(a.Organization, a.OrganizationOnly)
 	}
@@ -131,7 +134,7 @@ func (r *record) resolve(p *policy.Policy) (Answer, error) {
 		return Answer{}, err
 	}
 	return Answer{
-		Answered: true, Status: plan.Status, Tier: plan.Tier, Name: e.Key.Name, RenewsOn: plan.RenewsOn,
+		Answered: true, Status: plan.Status, Tier: plan.Tier, Name: e.Key.Name, RenewsOn: plan.RenewsOn, Quota: plan.Quota,
 		Organization: plan.Organization, OrganizationOnly: plan.Counts == account.SharedCount,
 	}, nil
 }

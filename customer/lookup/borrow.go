@@ -112,7 +112,7 @@ func recordOf(p *policy.Policy, a *Answer) (record, bool) {
 		Key:            account.TermsOf(own, a.Status, a.Name),
 		OrganizationID: o.Name, Organization: account.TermsOf(o.Tier, o.Status, o.DisplayName),
 	}
-	e.Key.RenewsOn, e.Organization.RenewsOn = a.RenewsOn, o.RenewsOn
+	e.Key.Quota, e.Key.RenewsOn, e.Organization.RenewsOn = a.Quota, a.RenewsOn, o.RenewsOn
 	r := newRecord(&e)
 	_, err := r.resolve(p)
 	return r, err == nil && r.exists()

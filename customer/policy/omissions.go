@@ -21,8 +21,10 @@ type declaredTier struct {
 	anyKey bool
 }
 
+const notAPlan = ". If the tier is only for addresses or items, add \"any_key: true\""
+
 // duringUpgrade ends an error with an edit that keeps the meaning that the file had in 0.6.0.
-const duringUpgrade = ". While any node or gateway still runs 0.6.0, add \"%s\" instead, which both releases accept, and change that to %s after the upgrade"
+const duringUpgrade = ". While any node or gateway still runs 0.6.0, add \"%s\", which both releases accept, and change that value to %s after the upgrade"
 
 // checkMeters reports each plan that lacks a meter of another plan.
 func (b *builder) checkMeters(tiers []declaredTier) {
@@ -57,7 +59,7 @@ func (b *builder) reportMeters(f field, missing []string, owner string) {
 		return "meters: {" + strings.Join(entries, ", ") + "}"
 	}
 	b.Report(f, "lacks %s, which %s has, so it could be unlimited or not sold in this plan: "+
-		`add "%s" to sell it without a limit, "%s" to deny it with 403, or its windows`+duringUpgrade,
+		`add "%s" to sell it without a limit, "%s" to deny it with 403, or its windows`+notAPlan+duringUpgrade,
 		ShowMeter(missing[0]), showPlan(owner), line(unlimitedWord), line(noneWord),
 		line(fmt.Sprintf("[{limit: %d, per: 1s}]", limiter.MaxLimit)), unlimitedWord)
 }
@@ -75,7 +77,7 @@ func (b *builder) checkRuns(tiers []declaredTier, firstKey string) {
 	for _, t := range tiers {
 		if !t.anyKey && t.limits.runs == nil {
 			b.Report(t.fields.Get("concurrent"), "is missing although %s has it, so runs could be unlimited or not sold in this plan: "+
-				`add "concurrent: unlimited" to sell them without a limit, "concurrent: none" to deny them with 403, or a number`+duringUpgrade,
+				`add "concurrent: unlimited" to sell them without a limit, "concurrent: none" to deny them with 403, or a number`+notAPlan+duringUpgrade,
 				owner, "concurrent: 0", noneWord)
 		}
 	}

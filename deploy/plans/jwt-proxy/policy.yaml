@@ -8,7 +8,6 @@ tiers:
     concurrent: 3
   project:
     any_key: true
-    windows: [{limit: 60, per: 1m}] # every tier needs a window; this one is no tighter than the account's
     concurrent: 1
   visitors:
     any_key: true

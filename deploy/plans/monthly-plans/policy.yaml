@@ -22,6 +22,6 @@ organizations:
   acme: {tier: team, renews_on: 17}
 keys:
   - {sha256: 2e839bdda1c1fabbd4c21d3c67af3709aa4415204d9995cac878987dd48f1526, tier: free} # ip_example_free
-  - {sha256: 6dd1a7b62f95e1db5ccb3dee488d3a5c973ae9e0c13bb8808e795dee0a4cbdd4, tier: free, windows: [{limit: 50, per: 1m}]} # ip_example_project
-  - {sha256: 76ed3b8660ac4e8418e7ae05309c139a60009e440531426cfeb48d2080cceae0, organization: acme, tier: "@organization"} # ip_example_acme_1
-  - {sha256: 2c2af3888a5c09b05283d0d0b07420daa30115b1f12f06cd2ef815294e9e0d04, organization: acme, tier: "@organization"} # ip_example_acme_2
+  - {sha256: 6dd1a7b62f95e1db5ccb3dee488d3a5c973ae9e0c13bb8808e795dee0a4cbdd4, tier: free, windows: [{limit: 50, per: 1m}, {limit: 500, per: calendar_day}]} # ip_example_project
+  - {sha256: 76ed3b8660ac4e8418e7ae05309c139a60009e440531426cfeb48d2080cceae0, organization: acme} # ip_example_acme_1
+  - {sha256: 2c2af3888a5c09b05283d0d0b07420daa30115b1f12f06cd2ef815294e9e0d04, organization: acme} # ip_example_acme_2

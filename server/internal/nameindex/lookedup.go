@@ -112,6 +112,9 @@ func (s *search) matches(id limiter.Identity, name string) bool {
 // foundKey returns the result for key, which is k itself or its organization.
 func foundKey(key limiter.Key, k *lookup.KnownKey) peer.FoundKey {
 	answer := &peer.CachedAnswer{Key: account(k.Name, k.Tier, k.Status), Age: k.Age, OrganizationOnly: k.OrganizationOnly}
+	if !k.OrganizationOnly {
+		answer.Key.Quota = k.Quota // it may apply to the tier of a listed key, even if k.Tier has no use for it
+	}
 	if o := &k.Organization; o.Name != "" {
 		answer.OrganizationID, answer.Organization = o.Name, account(o.DisplayName, o.Tier, o.Status)
 	}
@@ -129,7 +132,9 @@ func account(name string, tier *limiter.Tier, status policy.Status) peer.Account
 // AnswerOf returns what an answer from another node's cache means under p. A tier that p lacks is nil.
 func AnswerOf(p *policy.Policy, cached *peer.CachedAnswer) lookup.Answer {
 	a := lookup.Answer{Answered: true, Name: cached.Key.Name, Status: statusOf(cached.Key.Status), OrganizationOnly: cached.OrganizationOnly}
-	a.Tier = p.ByRefWithQuota(cached.Key.Tier, cached.Key.Quota)
+	if a.Tier = p.ByRefWithQuota(cached.Key.Tier, cached.Key.Quota); !a.OrganizationOnly {
+		a.Quota = cached.Key.Quota
+	}
 	if o := cached.Organization; cached.OrganizationID != "" {
 		a.Organization = policy.Organization{Name: cached.OrganizationID, DisplayName: o.Name, Status: statusOf(o.Status)}
 		a.Organization.Tier = p.ByRefWithQuota(o.Tier, o.Quota)

@@ -80,6 +80,7 @@ var ruleTests = map[string]func(*site){
 		s.want(5, bearer("/search", proKey), passed)
 		s.wantLimit(60, bearer("/", proKey), 60)
 		s.wantLimit(5, bearer("/search", proKey), 60)
+		s.want(1, bearer("/search", freeKey), result{status: http.StatusForbidden})
 	},
 	"50 reads and 15 writes at a time": func(s *site) {
 		read, write := bearer("/tasks", proKey), bearer("POST /tasks", proKey)
@@ -101,6 +102,8 @@ var ruleTests = map[string]func(*site){
 	"100,000 tokens a minute, and 5 requests a minute to the large model": func(s *site) {
 		s.wantLimit(5, modelCall(proKey, "large", 10_000), 60)
 		s.wantLimit(5, modelCall(proKey, "small", 10_000), 60)
+		s.want(1, modelCall(freeKey, "large", 10), result{status: http.StatusForbidden})
+		s.want(1, modelCall(freeKey, "small", 10), passed)
 	},
 	"10,000 calls a month, and failed calls are free": func(s *site) {
 		s.useMeter(proKey, "calls", 9_998)
