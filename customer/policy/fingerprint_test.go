@@ -76,3 +76,30 @@ func TestFingerprintSeesMeaning(t *testing.T) {
 		seen[got] = name
 	}
 }
+
+// Nearly every key and tier of this file means something else in 0.6.0. A rolling upgrade needs one fingerprint for both.
+func TestAFileOfThePreviousReleaseKeepsItsFingerprint(t *testing.T) {
+	const want = "8815e7de916a74c6" // as the binary of 0.6.0 prints it
+	p := mustParse(t, `
+tiers:
+  free: {windows: [{limit: 10}, {limit: 100, per: calendar_month}], meters: {tokens: [{limit: 1000000000, per: 1s}]}}
+  pro:
+    windows: [{limit: 2, per: 1s, burst: 40}, {limit: 900, per: calendar_day}]
+    meters: {tokens: [{limit: 5, per: 1h, fixed: true}, {limit: 50, per: calendar_month}]}
+    time_zone: Asia/Kolkata
+  item: {any_key: true, windows: [{limit: 1000000000, per: 1m}], concurrent: 3}
+default_tier: free
+count_organizations: true
+envoy: {api_key_budgets: true}
+organizations: {acme: {tier: pro, renews_on: 17}}
+keys:
+  - {sha256: 1111111111111111111111111111111111111111111111111111111111111111, organization: acme}
+  - {sha256: 2222222222222222222222222222222222222222222222222222222222222222, organization: acme, tier: "@organization"}
+  - {sha256: 3333333333333333333333333333333333333333333333333333333333333333, windows: [{limit: 600}], renews_on: 9}
+  - {sha256: 4444444444444444444444444444444444444444444444444444444444444444, tier: pro, meters: {tokens: [{limit: 7}]}, time_zone: UTC}
+  - {sha256: 5555555555555555555555555555555555555555555555555555555555555555, tier: pro, organization: acme, renews_on: 3}
+`)
+	if p.Fingerprint() != want {
+		t.Errorf("got %s, want %s", p.Fingerprint(), want)
+	}
+}

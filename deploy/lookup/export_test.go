@@ -20,7 +20,7 @@ tiers:
   pro:
     windows: [{limit: 60, per: 1m}, {limit: 100000, per: calendar_month}]
     meters: {tokens: [{limit: 1000000000, per: calendar_month}]}
-  trial: {windows: [{limit: 100, per: calendar_day}]}
+  trial: {windows: [{limit: 100, per: calendar_day}], meters: {tokens: none}}
 `
 
 // An exportRig runs a node with a data directory, and shell commands, in a temporary folder.

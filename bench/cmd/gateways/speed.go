@@ -173,7 +173,7 @@ const (
 // speedPolicy allows every key but deniedKey, which the first warm-up exhausts for the whole run.
 var speedPolicy = `default_tier: pro
 tiers:
-  pro: {windows: [{limit: 1000000000, per: 1s}]}
+  pro: {windows: [{limit: 999999999, per: 1s}]}
   free: {windows: [{limit: 1, per: 1d}]}
 keys:
 ` + listed(deniedKey, "free")

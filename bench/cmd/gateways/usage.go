@@ -42,7 +42,7 @@ const (
 
 var usagePolicy = fmt.Sprintf(`default_tier: basic
 tiers:
-  basic: {windows: [{limit: 1000000, per: 1m}]}
+  basic: {windows: [{limit: 1000000, per: 1m}], meters: {tokens: [{limit: 1000000, per: 1m}]}}
   company:
     windows: [{limit: 600, per: 1m}, {limit: 1000000, per: calendar_month}]
     meters: {tokens: [{limit: 9000000, per: calendar_month}]}

@@ -43,8 +43,8 @@ func Policy(window time.Duration) string {
 	return fmt.Sprintf(`default_tier: checked
 tiers:
   checked: {windows: [{limit: %d, per: %s}], concurrent: %d}
-  %s: {windows: [{limit: %d, per: %s}]}
-  %s: {windows: [{limit: 1000000000, per: 1s}]}
+  %s: {windows: [{limit: %d, per: %s}], concurrent: 0}
+  %s: {windows: [{limit: 999999999, per: 1s}], concurrent: 0}
 `, Limit, window, Concurrent, reservedTier, reservedLimit, reservedWindow, UnlimitedTier)
 }
 

@@ -14,20 +14,25 @@ import (
 )
 
 // policy has the tiers of all scenarios. The window of unlimited is short, so that its cost is steady after the warm-up.
+// Its limit is just below 1,000,000,000, for which a node would leave the numbers out of its responses.
 var policy = fmt.Sprintf(`default_tier: enterprise
 tiers:
   free:       {windows: [{limit: 10, per: 1m}], concurrent: %[3]d}
   enterprise: {windows: [{limit: %[1]d, per: 1m}], concurrent: %[2]d}
-  unlimited:  {windows: [{limit: 1000000000, per: 1s}], concurrent: %[2]d}
+  unlimited:  {windows: [{limit: 999999999, per: 1s}], concurrent: %[2]d}
 `, ask.Limit, ask.Concurrent, ask.ConcurrentFree)
 
-// furtherTiers go at the end of policy, but only where one is used: see ask.HasFurtherCounts.
+// furtherTiers go at the end of policy, but only where one is used: see ask.HasFurtherCounts. With any_key
+// they are no plans, so the other tiers need not name their meters.
 var furtherTiers = fmt.Sprintf(`  %s:
+    any_key: true
     windows: [{limit: %d, per: 1m}]
     meters: {tokens: [{limit: 100000, per: 1m}], search: [{limit: %[2]d, per: 1m}]}
   %s:
+    any_key: true
     windows: [{limit: %[2]d, per: 1m}, {limit: 100000, per: calendar_month}]
   %[4]s:
+    any_key: true
     windows: [{limit: %[2]d, per: 1m}]
     meters: {quota: [{limit: 100000, per: 30d}]}
 `, ask.Metered, ask.Limit, ask.Monthly, ask.Quota)

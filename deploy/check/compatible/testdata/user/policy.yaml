@@ -4,7 +4,10 @@ tiers:
     windows: [{limit: 10, per: 1h}]
     concurrent: 2
     meters: {calls: [{limit: 1, per: 1h}], lockout: [{limit: 1, per: 1h}]}
-  large: {windows: [{limit: 5000, per: 1h}]}
+  large:
+    windows: [{limit: 5000, per: 1h}]
+    concurrent: 0
+    meters: {calls: [{limit: 1000000000, per: 1s}], lockout: [{limit: 1000000000, per: 1s}]}
 default_tier: free
 organizations:
   org_17: {tier: large}
