@@ -25,7 +25,7 @@
 // package account works out the plan. lookup.go waits for the application, fallback.go serves keys that it can't
 // verify, and rejoin.go finds leases from before a change of plan. status.go lets the application block keys
 // whose limits come from elsewhere. organization.go and compound.go count a key together with its
-// organization.
+// organization, and scope.go shares a key's quotas among its scopes.
 //
 // A denial is a result. Errors are those of package rpcerror, and name fields as the messages of sluice.v1 do.
 package decide

@@ -59,12 +59,9 @@ func (r *resolver) resolveRun(it *resolved, item *Item) (err error) {
 // bind gives an acquisition the item's count and tier.
 func (it *resolved) bind(lease *peer.Call, hasher *limiter.Hasher) {
 	lease.Key, lease.Of, lease.Tier, lease.AnyTier = it.key, it.tier, it.tier.Ref(), it.plan.Source != account.Caller
-	switch { // two keys of an organization may use the same run ID
-	case it.isMember():
+	if it.addsUp() && !it.hasUniqueRun { // two keys of an organization may use the same run ID
 		lease.Run = hasher.RunOf(it.named, lease.RunID)
-	case it.runOwner != limiter.Key{}:
-		lease.Run = hasher.RunOf(it.runOwner, lease.RunID)
-	default:
+	} else {
 		lease.Run = hasher.Run(lease.RunID)
 	}
 }

@@ -126,7 +126,7 @@ func (r *resolver) prepareFinish(it *resolved, item *Item, pending *lookup.Pendi
 	if r.rules.hasFallback {
 		it.unfinished.fallback = r.service.Hasher.Key(keyname.UnverifiedKey(item.countedKey()))
 		if item.Scope != "" {
-			it.unscopedFallback = r.service.Hasher.Key(keyname.UnverifiedKey(item.Key))
+			it.unscoped.fallback = r.service.Hasher.Key(keyname.UnverifiedKey(item.Key))
 		}
 	}
 	if pending != nil {

@@ -63,9 +63,7 @@ func (r *resolver) organizationOf(key *resolved) resolved {
 	if r.use(&it, key.plan.OfItsOrganization(r.rules.policy)); it.plan.Source == account.Policy {
 		it.listed = [len(it.listed)]byte{}
 	}
-	if !r.forProxy {
-		it.runOwner = key.key
-	}
+	it.named, it.hasUniqueRun = key.named, r.forProxy
 	it.explainIfNeeded()
 	return it
 }

@@ -42,13 +42,13 @@ type resolved struct {
 	keyOnly           bool
 	isCompanion       bool
 	isAbsorbed        bool         // it names an organization that its keys count for
+	hasUniqueRun      bool         // it is a companion whose run ID no other key can have
 	organizationExtra limiter.Cost // what the organization takes beyond cost
-	runOwner          limiter.Key  // of a companion: the key among whose runs the run ID is unique, or zero
 
 	// See scope.go.
-	unscoped, unscopedFallback limiter.Key // the key's counts without its scope; zero if it has none
-	addsQuotas                 bool        // it needs a companion for its quotas
-	hasOnlyQuotas              bool        // it is that companion
+	addsQuotas    bool          // it needs a companion for its quotas
+	hasOnlyQuotas bool          // it is that companion
+	unscoped      *unscopedKeys // nil if it has no scope
 
 	unfinished *unfinished // nil unless resolver.finish has work to do
 
@@ -160,7 +160,7 @@ func (r *resolver) use(it *resolved, plan account.Plan) {
 		r.chooseCount(it)
 	}
 	r.classify(it)
-	it.addsQuotas = it.scopeOf != 0 && it.sharesQuotas()
+	it.addsQuotas = it.unscoped != nil && it.sharesQuotas()
 }
 
 // resolveUnits validates what the item takes. The item must have a plan.

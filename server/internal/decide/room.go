@@ -24,8 +24,8 @@ func (r *resolver) noteRoom(it *resolved, item *Item, of *policy.Resolution) {
 	}
 	it.isMadeUp = of.LookUp && !keyname.IsAPIKey(item.Key)
 	if item.Scope != "" {
-		it.unscoped = r.service.Hasher.Key(item.Key)
-		it.scopeOf = it.unscoped.Sponsor()
+		it.unscoped = &unscopedKeys{own: r.service.Hasher.Key(item.Key)}
+		it.scopeOf = it.unscoped.own.Sponsor()
 	}
 }
 

@@ -3,6 +3,7 @@ package decide
 import (
 	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter"
 )
 
 // A scope separates rate limits and slots, but not quotas. If the key's tier has quotas, the scope's
@@ -11,6 +12,12 @@ import (
 //
 // A lease ID has room for two leases. If the key also has an organization, the ID stands for the scope
 // and the organization, and the quotas keep what the run has reserved.
+
+// unscopedKeys are the counts that a key has without its scope.
+type unscopedKeys struct {
+	own      limiter.Key
+	fallback limiter.Key // zero unless the key may use its fallback count
+}
 
 // sharesQuotas reports whether an item with a scope and an active plan has quotas that count without
 // the scope.
@@ -23,9 +30,9 @@ func (r *resolver) splitQuotas(key *resolved) resolved {
 	rates, quotas := r.rules.policy.SplitQuotas(key.tier)
 	key.tier = rates.For(key.tier.Class())
 	it := key.companion()
-	it.key, it.tier, it.scopeOf, it.sponsor, it.hasOnlyQuotas = key.unscoped, quotas, 0, 0, true
+	it.key, it.tier, it.scopeOf, it.sponsor, it.hasOnlyQuotas = key.unscoped.own, quotas, 0, 0, true
 	if key.plan.Counts == account.FallbackCount {
-		it.key = key.unscopedFallback
+		it.key = key.unscoped.fallback
 	}
 	r.classify(&it)
 	if l := it.lease; l != nil {
