@@ -23,7 +23,7 @@ func TestCombinations(t *testing.T) {
 			for round := range rounds {
 				c := &combinations{
 					ways: ways, random: rand.New(rand.NewPCG(uint64(round), 0)), required: required, round: fmt.Sprint("-", round),
-					used: make(map[string]uint32), runs: make(map[string]int),
+					used: make(map[string]uint32), runs: make(map[string]int), reports: make(map[string]int),
 				}
 				for range 120 {
 					c.step()
@@ -95,6 +95,7 @@ type combinations struct {
 	round    string            // what the names of its keys end in
 	used     map[string]uint32 // units, by what counted returns
 	runs     map[string]int    // slots, by the same
+	reports  map[string]int    // requests of Envoy whose cost may still be reported, by the same
 	leases   []heldLease
 	steps    []string
 }
@@ -219,8 +220,12 @@ func (c *combinations) take(r keyRequest) {
 func (c *combinations) check() {
 	r := c.someRequest()
 	want, way := c.decide(r), pick(c.random, c.all...)
+	fits := c.fits(r)
 	if want.status == 200 {
 		c.take(r)
+	}
+	if way.only429 && c.termsOf(r).refused == 0 {
+		c.report(r, fits, &want)
 	}
 	if way.headers && c.termsOf(r).windows == nil { // the client of an unknown key sees what a new key has
 		want.limit, want.remaining = 5, 5
@@ -231,6 +236,21 @@ func (c *combinations) check() {
 	sent := r
 	sent.key += c.round
 	c.compare(fmt.Sprintf("%s of %+v", way.name, r), want, way.ask(sent))
+}
+
+// report follows a request to Envoy's rate limit service. A cost that doesn't fit takes what is left, if
+// it may be that of an earlier request's response.
+func (c *combinations) report(r keyRequest, fits bool, want *answer) {
+	key := counted(r)
+	_, left := c.termsOf(r).left(c.used[key])
+	switch {
+	case r.cost <= 1 && want.status == 200:
+		c.reports[key]++
+	case r.cost > 1 && !fits && left > 0 && c.reports[key] > 0:
+		c.reports[key]--
+		c.used[key] += left
+		want.remaining = 0
+	}
 }
 
 // checkAll asks for several keys, of which all are counted or none.

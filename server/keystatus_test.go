@@ -44,7 +44,7 @@ func TestTheApplicationCanBlockAListedKey(t *testing.T) {
 			fields, verdict string
 			want            int
 		}{
-			{`"id": "o", "tier": "pro"`, "", 200},
+			{`"id": "o", "tier": "unlimited"`, "", 200},
 			{`"id": "o", "status": "suspended"`, "organization o is suspended", 403},
 			{`"id": "o"`, "", 200},
 			{`"id": "o", "status": "terminated"`, "a status for organization o that Sluice doesn't know", 503},
