@@ -88,7 +88,7 @@ asyncio.run(app({"type": "http", "method": "GET", "path": "/", "headers": []}, N
 
 def test_routes_without_the_dependency_get_no_headers():
     app = FastAPI()
-    app.get("/", dependencies=[Depends(RateLimit(FakeSluice(), key=bearer()))])(lambda: "ok")
+    app.get("/", dependencies=[Depends(RateLimit(FakeSluice(limit=5), key=bearer()))])(lambda: "ok")
     app.get("/free")(lambda: "ok")
     assert "x-ratelimit-limit" in get(app)[1]
     assert set(get(app, path="/free")[1]) == {"content-length", "content-type"}

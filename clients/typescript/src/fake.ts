@@ -125,7 +125,8 @@ export class FakeSluice extends Sluice {
 
   /** Returns what a meter, or `requests`, says to a request that needs so many units. */
   #state(key: string, name: string, needed: number): MeterState {
-    const limit = this.#limits.get(name) ?? 0
+    // On a node, only a limit can deny a key.
+    const limit = this.#limits.get(name) ?? (name === 'requests' && this.#denied.has(key) ? 1 : 0)
     const remaining = this.#denied.has(key) ? 0 : Math.max(0, limit - (this.#used.get(`${name} ${key}`) ?? 0))
     const state = { limit, remaining, resetAfterMs: 0, reason: 0, reserved: 0, windows: [] }
     if (needed <= remaining || (!this.#limits.has(name) && !this.#denied.has(key))) return state

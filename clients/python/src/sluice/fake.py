@@ -60,7 +60,7 @@ class _Limiter(Credentials):
 
     def _decide(self, check: pb.CheckRequest, minimums: Mapping[str, int]) -> pb.Decision:
         key, cost = check.key, check.cost
-        limit = self._limit or 0
+        limit = self._limit or (1 if key in self.denied else 0)  # on a node, only a limit can deny a key
         remaining = max(0, limit - self.used[key])
         decision = pb.Decision(limit=limit, remaining=remaining, exactness=pb.EXACTNESS_EXACT)
         is_full = self._limit is not None and remaining < (cost if check.meters else max(cost, 1))
