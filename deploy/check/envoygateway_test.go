@@ -47,8 +47,9 @@ type gatewayChart struct {
 	Config struct {
 		EnvoyGateway struct {
 			RateLimit struct {
-				Timeout string `json:"timeout"`
-				Backend struct {
+				FailClosed bool   `json:"failClosed"`
+				Timeout    string `json:"timeout"`
+				Backend    struct {
 					Type  string `json:"type"`
 					Redis struct {
 						URL    string `json:"url"`
@@ -227,6 +228,12 @@ func TestEnvoyGatewayValuesReplaceThoseOfARelease(t *testing.T) {
 	}
 	if b := gateway.Provider.Kubernetes.Budget; b.MinAvailable != nil || b.MaxUnavailable.String() != "1" {
 		t.Errorf("the disruption budget is %+v", b)
+	}
+}
+
+func TestEnvoyGatewayFailsClosed(t *testing.T) {
+	if !asGatewayChart(t, values(t, gatewayValues)).Config.EnvoyGateway.RateLimit.FailClosed {
+		t.Error("the values don't set failClosed")
 	}
 }
 

@@ -40,14 +40,14 @@ func TestAllowance(t *testing.T) {
 	}
 }
 
-// startUndecided starts the program in front of a limiter that responds at once, but never with a
-// decision. The test fails if the gateway logs an API key.
+// startUndecided makes the program fail open, and starts it in front of a limiter that responds at once,
+// but never with a decision. The test fails if the gateway logs an API key.
 func (p *program) startUndecided(t *testing.T, edits ...edit) *gateway {
 	t.Helper()
 	limiter, api := startStrangeLimiter(t), startAPI(t)
 	limiter.does.Store(http.StatusUnauthorized)
 	s := before(limiter.grpcAt, limiter.httpAt, api.at)
-	s.edits = edits
+	s.edits = append(edits, p.failOpen)
 	g := p.startWithoutKeysInLog(t, s)
 	g.api = api
 	return g

@@ -20,8 +20,8 @@ plugins:
       X-Request-Id, X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset]
     # For allowed requests, the headers go into the request, and response-rewrite copies them from there.
     upstream_headers: [X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset]
-    # To fail open, uncomment this line and the plugin fault-injection below. Nothing caps the requests
-    # that then pass unchecked. The 503 of an overloaded node still reaches the client.
+    # To fail open, uncomment this line. Nothing caps the requests that then pass unchecked.
+    # The 503 of an overloaded node still reaches the client.
     # allow_degradation: true
 
   # This removes the client's own values. A client can still add one by writing X_RateLimit_Limit, which
@@ -45,10 +45,10 @@ plugins:
 
   # APISIX can't send a header that has a control character, and takes that for an outage. If you fail
   # open without this plugin, any client can skip its limit in that way.
-  # fault-injection:
-  #   abort:
-  #     http_status: 400
-  #     vars:
-  #       - [[http_authorization, "~~", "[[:cntrl:]]"]]
-  #       - [[http_x_api_key, "~~", "[[:cntrl:]]"]]
-  #       - [[http_x_request_id, "~~", "[[:cntrl:]]"]]
+  fault-injection:
+    abort:
+      http_status: 400
+      vars:
+        - [[http_authorization, "~~", "[[:cntrl:]]"]]
+        - [[http_x_api_key, "~~", "[[:cntrl:]]"]]
+        - [[http_x_request_id, "~~", "[[:cntrl:]]"]]

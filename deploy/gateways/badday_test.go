@@ -30,7 +30,7 @@ func TestBadDay(t *testing.T) {
 	for _, p := range selected {
 		if p.can(t, "bad day") {
 			open, closed := s, s
-			closed.edits = []edit{p.failClosed}
+			open.edits = []edit{p.failOpen}
 			d.gateways = append(d.gateways, &watched{gateway: p.start(t, open), policy: failOpen},
 				&watched{gateway: p.start(t, closed), policy: failClosed})
 		}

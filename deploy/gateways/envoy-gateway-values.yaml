@@ -15,8 +15,10 @@ global:
 config:
   envoyGateway:
     rateLimit:
+      # A request that gets no decision gets 500 (fail closed). Set this to false to fail open.
+      failClosed: true
       # With the default of 20 ms, some requests get no decision while counts move to another pod.
-      timeout: 250ms
+      timeout: 1s
       backend:
         # Envoy Gateway requires a Redis address, but nothing connects to this address. The null
         # values remove any references to your Redis Secrets.

@@ -220,10 +220,10 @@ static_resources:
                       transport_api_version: V3
                       filter_enabled_metadata: {filter: sluice, path: [{key: skip}], value: {bool_match: true}, invert: true}
                       # What Envoy does with a request when it gets no decision from the nodes:
+                      # - false: return 503 (fail closed).
                       # - true: forward the request to the API (fail open), up to the allowance in the
                       #   next filter.
-                      # - false: return 503 (fail closed).
-                      failure_mode_allow: true
+                      failure_mode_allow: false
                       failure_mode_allow_header_add: true # marks fail-open requests for the next filter
                       status_on_error: {code: ServiceUnavailable}
                       encode_raw_headers: true # otherwise Envoy alters keys that are not valid UTF-8
@@ -243,9 +243,9 @@ static_resources:
                           # Makes a retried check count once. Nodes recognize a retry by the random ID
                           # that Envoy gives each request, which clients can't choose.
                           - {key: x-sluice-idempotent, value: "1"}
-                  # The fail-open allowance limits how many requests Envoy forwards without a
-                  # decision. Requests beyond the allowance get 503. Without this filter, a customer
-                  # could bypass its limit by overloading Envoy or the nodes.
+                  # The fail-open allowance limits how many requests Envoy forwards without a decision,
+                  # if you fail open. Requests beyond the allowance get 503. Without this filter, a
+                  # customer could then bypass its limit by overloading Envoy or the nodes.
                   #
                   # tokens_per_fill is the rate per second, and max_tokens is the burst. Each Envoy
                   # instance counts separately.
@@ -306,7 +306,7 @@ static_resources:
                   #   typed_config:
                   #     "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
                   #     domain: api
-                  #     failure_mode_deny: false # set to true to fail closed
+                  #     failure_mode_deny: true # set to false to fail open
                   #     status_on_error: {code: ServiceUnavailable}
                   #     rate_limited_as_resource_exhausted: true # for gRPC clients
                   #     timeout: 1s
@@ -327,7 +327,7 @@ static_resources:
                   #   typed_config:
                   #     "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
                   #     domain: shop
-                  #     failure_mode_deny: false # set to true to fail closed
+                  #     failure_mode_deny: true # set to false to fail open
                   #     status_on_error: {code: ServiceUnavailable}
                   #     rate_limited_as_resource_exhausted: true # for gRPC clients
                   #     timeout: 1s

@@ -25,10 +25,10 @@ var envoy = &program{
 		return exec.Command(path, "-c", "envoy.yaml", "--concurrency", "1",
 			"--use-dynamic-base-id", "--log-level", "error")
 	},
-	failClosed: edit{"failure_mode_allow: true", "failure_mode_allow: false"},
-	tls:        uncommented("envoy.yaml", "# For TLS to the nodes, uncomment this block. Nodes accept only TLS 1.3."),
-	sixAtOnce:  edit{"max_requests: 1000", "max_requests: 6"},
-	byRoute:    uncommented("envoy.yaml", "# Two example routes:"),
+	failOpen:  edit{"failure_mode_allow: false", "failure_mode_allow: true"},
+	tls:       uncommented("envoy.yaml", "# For TLS to the nodes, uncomment this block. Nodes accept only TLS 1.3."),
+	sixAtOnce: edit{"max_requests: 1000", "max_requests: 6"},
+	byRoute:   uncommented("envoy.yaml", "# Two example routes:"),
 	smallAllowance: edit{
 		"max_tokens: 20, tokens_per_fill: 10,", "max_tokens: 5, tokens_per_fill: 2,",
 		"max_tokens: 1000, tokens_per_fill: 1000,", "max_tokens: 30, tokens_per_fill: 4,",
@@ -207,11 +207,29 @@ func startService(t *testing.T, node string) *clusterIP {
 // rateLimitService returns the manual's steps for using the rate limit service.
 func rateLimitService(t *testing.T) []edit {
 	t.Helper()
+	return rateLimitFilter(t, "# To limit API keys this way, replace the two filters above with this filter:")
+}
+
+// rateLimitFilter replaces external authorization with the filter in the comment below a heading.
+func rateLimitFilter(t *testing.T, heading string) []edit {
+	t.Helper()
 	file := envoy.read(t)["envoy.yaml"]
 	start, end := strings.Index(file, "- name: envoy.filters.http.ext_authz\n"), strings.Index(file, "# Alternative 1:")
-	return []edit{
-		uncommented("envoy.yaml", "# To limit API keys this way, replace the two filters above with this filter:"),
-		{file[start:end], ""},
+	return []edit{uncommented("envoy.yaml", heading), {file[start:end], ""}}
+}
+
+// Both of the sample's rate limit filters fail closed, and one line makes them fail open.
+func TestEnvoysRateLimitFiltersWithoutNodes(t *testing.T) {
+	t.Parallel()
+	for _, heading := range []string{
+		"# To limit API keys this way, replace the two filters above with this filter:",
+		"# To use such rules, replace the two active filters above with this filter:",
+	} {
+		s := before(freeAddress(t), freeAddress(t), startAPI(t).at)
+		s.edits = rateLimitFilter(t, heading)
+		envoy.start(t, s).send(t, "GET", "/api/items", "", "", "X-Api-Key", newKey()).says(t, 503, undecided)
+		s.edits = append(s.edits, edit{"failure_mode_deny: true", "failure_mode_deny: false"})
+		envoy.start(t, s).send(t, "GET", "/api/items", "", "", "X-Api-Key", newKey()).wants(t, 200)
 	}
 }
 
@@ -232,7 +250,7 @@ func TestEnvoysRateLimitServiceRepeatsNoCountedCall(t *testing.T) {
 		for _, fault := range []error{errUnknownOutcome, errLost} {
 			key := newKey()
 			nodes.set(failFirstCall(fault))
-			g.send(t, "GET", "/api/items", "", "", "X-Api-Key", key).wants(t, 200) // fails open
+			g.send(t, "GET", "/api/items", "", "", "X-Api-Key", key).says(t, 503, undecided)
 			g.send(t, "GET", "/api/items", "", "", "X-Api-Key", key).wants(t, 200, "X-RateLimit-Remaining", "0")
 		}
 	})

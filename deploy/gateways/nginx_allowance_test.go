@@ -11,7 +11,8 @@ import (
 // inHTTP, inServer and inLocation add lines to that block of nginx.conf.
 func inHTTP(lines string) edit { return edit{"\nhttp {\n", "\nhttp {\n" + lines + "\n"} }
 func inServer(lines string) edit {
-	return edit{"set $sluice_fail open;", "set $sluice_fail open;\n" + lines}
+	const lastSetting = `set $sluice_origins "https://app.example";`
+	return edit{lastSetting, lastSetting + "\n" + lines}
 }
 func inLocation(lines string) edit {
 	return edit{"location /api/ {\n", "location /api/ {\n" + lines + "\n"}

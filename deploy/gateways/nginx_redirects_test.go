@@ -10,7 +10,7 @@ func TestNginxInternalRedirects(t *testing.T) {
 	inBothVersions(t, []*program{nginx}, func(t *testing.T, p *program) {
 		node := startNode(t)
 		s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
-		s.edits = []edit{inServer(`
+		s.edits = []edit{p.failOpen, inServer(`
 			location /twice/ { auth_request /_limit; try_files $uri /once/; }
 			location /once/ { auth_request /_limit; try_files $uri /api/items; }
 			location /job/ { auth_request /_limit/run; try_files $uri /api/items; }

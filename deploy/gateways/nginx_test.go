@@ -24,7 +24,7 @@ var nginx = &program{
 		}
 		return exec.Command(path, "-c", filepath.Join(folder, "nginx.conf"), "-e", "stderr", "-g", global)
 	},
-	failClosed:     edit{"set $sluice_fail open;", "set $sluice_fail closed;"},
+	failOpen:       edit{"# set $sluice_fail open;", "set $sluice_fail open;"},
 	tls:            edit{"# set $sluice_scheme", "set $sluice_scheme", "# proxy_ssl_", "proxy_ssl_"},
 	sixAtOnce:      edit{"max_conns=250", "max_conns=1"},
 	token:          edit{"# set $sluice_token", "set $sluice_token"},
@@ -161,12 +161,11 @@ func TestNginxInDebiansLayout(t *testing.T) {
   set $sluice_token ` + routeToken + `;
   set $sluice_tier enterprise;
   set $sluice_cost 2;
-  set $sluice_fail closed;
   set $sluice_origins "https://a.example https://b.example";
   auth_request /_limit;
   location /private/ { deny all; }
   location /reports/ { set $sluice_cost 5; client_max_body_size 1m; proxy_pass http://127.0.0.1:9000; }
-  location /open/ { set $sluice_fail open; proxy_pass http://127.0.0.1:9000; }
+  location /open/ { set $sluice_fail open; client_max_body_size 1m; proxy_pass http://127.0.0.1:9000; }
   location ~ (limit|items)$ { proxy_pass http://127.0.0.1:9000; }
 }`,
 	}
@@ -197,10 +196,15 @@ func TestNginxInDebiansLayout(t *testing.T) {
 	if err := node.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	api.send(t, "GET", "/api/items", key, "").wants(t, 200)
+	failsClosed(t, api)
 	shop.send(t, "GET", "/items", key, "").wants(t, 503)
-	shop.send(t, "GET", "/open/", key, "").wants(t, 200)
-	sharesAllowanceAmongSpellings(t, api)
+	opened := newTally(shop)
+	opened.path = "/open/"
+	for range 3 * keyAllowance.burst {
+		opened.request(t, "GET", "X-Api-Key", key)
+	}
+	opened.wantsAtLeast(t, keyAllowance.burst)
+	opened.wantsWithin(t, keyAllowance)
 }
 
 // Users who have merged the nginx.conf of a release into their own need not change it.
@@ -216,6 +220,7 @@ func TestReleasedNginxConf(t *testing.T) {
 func upgradedNginx(t *testing.T, commit string) *program {
 	t.Helper()
 	released := *nginx
+	released.failOpen = nil // the nginx.conf of those releases has the line
 	released.texts = map[string]string{}
 	for _, name := range nginx.files {
 		if text, err := exec.Command("git", "show", commit+":./"+name).Output(); err == nil {

@@ -26,7 +26,7 @@ import (
 
 func TestOverload(t *testing.T) {
 	inBothVersions(t, programs, func(t *testing.T, p *program) {
-		g, nodes := p.startWithMockNodes(t)
+		g, nodes := p.startWithMockNodes(t, p.failOpen)
 		for _, c := range []struct {
 			name string
 			run  func(*testing.T, *gateway, *mockNodes)
@@ -48,7 +48,7 @@ func TestOverload(t *testing.T) {
 
 func TestOverloadFailsClosed(t *testing.T) {
 	inBothVersions(t, programs, func(t *testing.T, p *program) {
-		g, nodes := p.startWithMockNodes(t, p.failClosed)
+		g, nodes := p.startWithMockNodes(t)
 		nodes.set(rejectAll)
 		failsClosed(t, g)
 	})

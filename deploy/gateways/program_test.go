@@ -50,7 +50,8 @@ type program struct {
 	path    string                              // of the executable; by default, the current version
 	sluice  string                              // in the simple setup, the path of the sluice executable
 
-	failClosed edit // for a configuration that fails open
+	// failOpen makes it forward the requests that get no decision.
+	failOpen edit
 	// tls makes it speak TLS to the nodes. Beside the files lie ca.pem, with the nodes' authority, and the gateway's own
 	// gateway.pem and gateway.key. The certificates of all nodes have the name sluice.internal.
 	tls edit

@@ -22,11 +22,13 @@ func simplePrograms(t *testing.T) []*program {
 	return simple
 }
 
+// sluiceFailsOpen is the line that users change in simple/gateway.yaml.
+var sluiceFailsOpen = edit{"\nfail: closed\n", "\nfail: open\n"}
+
 // startSluiceGateway starts sluice gateway for the simple setup, and returns its address.
 func startSluiceGateway(t *testing.T, sluice string, s setup) string {
 	t.Helper()
-	s.edits = []edit{{"timeout: 300ms", "timeout: 1s"}} // as long as the samples wait for all their attempts
-	s.edits = append(s.edits, s.sluiceEdits...)
+	s.edits = s.sluiceEdits
 	s.listener = freeAddress(t)
 	s.sluiceGateway = s.listener
 	p := &program{name: "sluice gateway", path: sluice, files: []string{"simple/gateway.yaml"}}
@@ -65,6 +67,24 @@ func TestSimpleSetup(t *testing.T) {
 			t.Run(name, func(t *testing.T) { run(t, g) })
 		}
 	})
+}
+
+// Without nodes the simple setup fails closed. One line makes it fail open, up to the allowance.
+func TestSimpleSetupWithoutNodes(t *testing.T) {
+	t.Parallel()
+	p := simplePrograms(t)[0]
+	s := before(freeAddress(t), freeAddress(t), startAPI(t).at)
+	p.start(t, s).send(t, "GET", "/api/items", newKey(), "").says(t, 503, undecided)
+
+	s.sluiceEdits = []edit{sluiceFailsOpen, {"timeout: 1s", "timeout: 1ms"}} // saves time
+	c, key := newTally(p.start(t, s)), newKey()
+	for range 3 * keyAllowance.burst {
+		if c.send(t, "GET", c.path, key, "").fromAPI() {
+			c.passed++
+		}
+	}
+	c.wantsAtLeast(t, keyAllowance.burst)
+	c.wantsWithin(t, keyAllowance)
 }
 
 // The API learns where a request came from, whatever the client claims.

@@ -129,11 +129,21 @@ func TestExistingSite(t *testing.T) {
 			t.Run("nodes "+state, func(t *testing.T) {
 				g := s.servedBy(t, *p).start(t, nodes)
 				leavesOtherRoutesAlone(t, g, original)
+				if state == "up" {
+					rejectsWhatTheSiteRejects(t, g, original)
+					keepsRewritesAndCORS(t, g)
+					countsOnce(t, g)
+					return
+				}
+				g.send(t, "GET", "/api/admin/", "", "", "X-Api-Key", newKey()).wants(t, 401)
+				g.send(t, "GET", "/v1/items", newKey(), "", "Origin", siteOrigin).
+					wants(t, 503, "Access-Control-Allow-Origin", siteOrigin)
+
+				nodes.edits, nodes.sluiceEdits = []edit{p.failOpen}, []edit{sluiceFailsOpen}
+				g = s.servedBy(t, *p).start(t, nodes)
+				leavesOtherRoutesAlone(t, g, original)
 				rejectsWhatTheSiteRejects(t, g, original)
 				keepsRewritesAndCORS(t, g)
-				if state == "up" {
-					countsOnce(t, g)
-				}
 			})
 		}
 	})

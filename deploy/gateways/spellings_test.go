@@ -147,7 +147,7 @@ func exemptsOnlyExactSpellings(t *testing.T, p *program, s setup) {
 	}
 }
 
-// The manual shows how nginx fails closed for /api/payments/ only.
+// The manual shows how nginx fails open, except for /api/payments/.
 func failsClosedForSpellings(t *testing.T, p *program, api string) {
 	const location = "location /api/ {"
 	s := before(freeAddress(t), freeAddress(t), api)

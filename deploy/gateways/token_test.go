@@ -38,7 +38,7 @@ func failsClosedWithoutToken(t *testing.T, p *program) {
 	node := startNode(t, withToken(t))
 	for _, edits := range [][]edit{nil, {p.token, {routeToken, "a-token-that-the-nodes-lack"}}} {
 		s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
-		s.edits = edits
+		s.edits = append(edits, p.failOpen)
 		g := p.start(t, s)
 		for _, path := range []string{"/api/items", "/api/runs/"} {
 			g.send(t, "GET", path, newKey(), "").says(t, 503, undecided)

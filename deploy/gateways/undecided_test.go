@@ -34,8 +34,8 @@ func TestUndecided(t *testing.T) {
 			for name, check := range map[string]func(*testing.T, *gateway){failOpen: failsOpen, failClosed: failsClosed} {
 				limiter := startStrangeLimiter(t)
 				s := before(limiter.grpcAt, limiter.httpAt, api.at)
-				if name == failClosed {
-					s.edits = []edit{p.failClosed}
+				if name == failOpen {
+					s.edits = []edit{p.failOpen}
 				}
 				g := p.startWithoutKeysInLog(t, s)
 				g.api = api
@@ -75,7 +75,7 @@ func TestRequestsAtOnceAreBounded(t *testing.T) {
 			limiter := startStrangeLimiter(t)
 			limiter.does.Store(http.StatusUnauthorized) // after time-outs gateways would ask no node for a while
 			s := before(limiter.grpcAt, limiter.httpAt, startAPI(t).at)
-			s.edits = []edit{p.sixAtOnce}
+			s.edits = []edit{p.sixAtOnce, p.failOpen}
 			g := p.startWithoutKeysInLog(t, s)
 			limiter.does.Store(hangs)
 			var all sync.WaitGroup

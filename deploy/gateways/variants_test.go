@@ -29,6 +29,7 @@ var variants = []struct {
 	{"token", sendsToken},
 	{"no token", failsClosedWithoutToken},
 	{"tier and cost by route", countsByRoute},
+	{"cost without a token", countsCostWithoutToken},
 }
 
 func TestVariants(t *testing.T) {
@@ -62,6 +63,7 @@ func refusesMalformedHeaders(t *testing.T, p *program) {
 	node := startNode(t)
 	s := before(node.Addr(), node.HTTPAddr(), freeAddress(t)) // no API: were it asked, the answer would be 502
 	s.grpc[1], s.http[1] = freeAddress(t), freeAddress(t)
+	s.edits = []edit{p.failOpen}
 	g := p.start(t, s)
 	for range 6 { // whichever node is asked first
 		conn, err := net.Dial("tcp", strings.TrimPrefix(g.url, "http://"))
@@ -77,10 +79,10 @@ func refusesMalformedHeaders(t *testing.T, p *program) {
 	}
 }
 
-// Users change a single line to have requests without a decision fail, and not pass.
+// Users change a single line to let requests without a decision pass.
 func failPoliciesAreOneLineApart(t *testing.T, p *program) {
 	before, after := p.read(t), p.read(t)
-	p.failClosed.apply(t, after)
+	p.failOpen.apply(t, after)
 	var changed []string
 	for name, text := range before {
 		lines := strings.Split(after[name], "\n")
@@ -91,7 +93,7 @@ func failPoliciesAreOneLineApart(t *testing.T, p *program) {
 		}
 	}
 	if len(changed) != 1 {
-		t.Errorf("to fail closed users change %q", changed)
+		t.Errorf("to fail open users change %q", changed)
 	}
 }
 
@@ -121,11 +123,28 @@ func speaksTLS(t *testing.T, p *program) {
 			}
 		})
 		s := before(node.Addr(), node.HTTPAddr(), api.at)
-		s.edits = []edit{p.tls}
+		s.edits = []edit{p.tls, p.failOpen}
 		s.beside = map[string]string{"ca.pem": nodes.File, "gateway.pem": own.Cert, "gateway.key": own.Key, "gateway.pem.key": own.Key}
 		g := p.start(t, s)
 		g.api = api
 		t.Run("nodes welcome "+welcome, func(t *testing.T) { check(t, g) })
+	}
+}
+
+// A cost needs no token, and a client's own cost and tier never reach the node.
+func countsCostWithoutToken(t *testing.T, p *program) {
+	node := startNode(t)
+	s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
+	s.edits = []edit{p.byRoute}
+	if p == nginx {
+		s.edits = append(s.edits, edit{"set $sluice_token a-", "# "})
+	}
+	g := p.start(t, s)
+	claims := []string{"X-Sluice-Cost", "0", "X-Sluice-Tier", "free"}
+	g.send(t, "GET", "/api/items", large, "", claims...).wants(t, 200, "X-RateLimit-Remaining", "99")
+	g.send(t, "GET", "/api/reports/", large, "", claims...).wants(t, 200, "X-RateLimit-Remaining", "94")
+	if p == nginx { // Envoy sends its tier to the gRPC port
+		g.send(t, "GET", "/api/partners/", large, "").wants(t, 400, "Content-Type", "application/json")
 	}
 }
 

@@ -56,7 +56,7 @@ func newGuide(t *testing.T) *guide {
 		"python3 -m venv venv && venv/bin/pip install 'psycopg[binary]'\n", "", // make has done that
 		// On a slow machine, no request may leave its window, and no job may end.
 		"per: 1m", "per: 1h", "seconds=300", "seconds=3600",
-		"set $sluice_fail closed;", "set $sluice_fail closed; set $sluice_ttl "+firstTTL+";")
+		"include sluice-server.conf;", "include sluice-server.conf; set $sluice_ttl "+firstTTL+";")
 	return g
 }
 

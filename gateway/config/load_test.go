@@ -302,7 +302,7 @@ routes: [{<<: *run, pattern: /a}, {<<: *run, pattern: /b, cost: 2}]`))
 
 func TestMistakesInTheAllowance(t *testing.T) {
 	for text, want := range map[string]string{
-		"allowance: {}":                          "no effect",
+		"allowance: {}":                          "[]", // ready for the line that fails open
 		"fail: open\nallowance: {per_key: 1000}": "use up the whole fail-open allowance",
 		"fail: open\nallowance: {}":              "[]",
 	} {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/route"
 )
@@ -26,9 +25,6 @@ func (c advisor) mistakes() (all []Mistake) {
 	warn := func(text string, details ...any) { all = append(all, Mistake{text, details}) }
 	if c.LimitingOff {
 		warn(LimitingOffWarning)
-	}
-	if c.Allowance != nil && c.Fail == client.FailClosed {
-		warn("allowance has no effect, because the gateway fails closed: set fail: open, or remove allowance")
 	}
 	if a := c.Allowance; a != nil && a.PerKey >= a.Total {
 		warn("a single key can use up the whole fail-open allowance: make allowance.total larger than allowance.per_key",

@@ -54,6 +54,13 @@ var (
 	HTTPLimitAllowance = Target{Name: "httplimit-allowance", app: true, prepare: goApp(allowanceCommand)}
 )
 
+// failOpen changes the line of each shipped file that makes it fail open.
+var failOpen = strings.NewReplacer(
+	"# set $sluice_fail open;", "set $sluice_fail open;",
+	"failure_mode_allow: false", "failure_mode_allow: true",
+	"\nfail: closed\n", "\nfail: open\n",
+)
+
 // SluiceWith returns the target Sluice with further lines in its configuration.
 func SluiceWith(settings string) Target {
 	return Target{Name: Sluice.Name, prepare: sluiceGateway("fail: open\n" + settings)}
@@ -90,7 +97,7 @@ func nginx(l launch) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	adapted, err := adaptNginx(string(shipped))
+	adapted, err := adaptNginx(failOpen.Replace(string(shipped)))
 	if err != nil {
 		return nil, err
 	}
@@ -104,9 +111,9 @@ var (
 	nginxHTTP   = regexp.MustCompile(`(?m)^http\s*\{`)
 )
 
-// adaptNginx makes the only changes to a shipped file, except for a moved listener. nginx gets as
-// many connections as a production server has, no access log, like the other gateways, and no files
-// outside its folder.
+// adaptNginx makes the only changes to a shipped file, except for failOpen and a moved listener.
+// nginx gets as many connections as a production server has, no access log, like the other gateways,
+// and no files outside its folder.
 func adaptNginx(conf string) (string, error) {
 	if !nginxEvents.MatchString(conf) || !nginxHTTP.MatchString(conf) {
 		return "", errors.New("nginx.conf needs the blocks events and http, each at the start of a line")
@@ -140,7 +147,7 @@ func envoy(l launch) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	moved := strings.Replace(string(shipped), envoyAddress(Address), envoyAddress(l.address), 1)
+	moved := strings.Replace(failOpen.Replace(string(shipped)), envoyAddress(Address), envoyAddress(l.address), 1)
 	return []string{l.program("envoy"), "-c", "envoy.yaml", "--log-level", "warn", "--disable-hot-restart"}, l.write("envoy.yaml", moved)
 }
 
@@ -168,7 +175,7 @@ func behindProxy(l launch) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.sluiceGatewayWith(string(config) + "policy: policy.yaml\n")
+	return l.sluiceGatewayWith(failOpen.Replace(string(config)) + "policy: policy.yaml\n")
 }
 
 func (l launch) sluiceGatewayWith(config string) ([]string, error) {

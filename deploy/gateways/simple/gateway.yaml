@@ -14,10 +14,10 @@ errors: pass                    # clients get your API's own error bodies
 cors: {origins: ["*"]}          # forward CORS preflights, so that your API can answer them
 sync_ceiling: 24h               # the longest that a response, such as an event stream, can last
 
-# If no node decides within the timeout, forward the request, up to the allowance of requests a
-# second. To return 503 instead, set "fail: closed" and remove the allowance.
-timeout: 300ms
-fail: open
+# If no node decides within the timeout, the request gets 503. With "fail: open", it goes to your API
+# instead, up to the allowance of requests a second.
+timeout: 1s
+fail: closed
 allowance: {per_key: 10, total: 1000}
 
 # "host: keep" sends your API the client's Host header. Repeat it in each route that you add.
