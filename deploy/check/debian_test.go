@@ -105,10 +105,10 @@ func checkAccounts(t *testing.T, deb string) {
 func checkScriptsWithSystemd(t *testing.T, root string) {
 	const reload = "systemctl --system daemon-reload\n"
 	programs := standIns(t, map[string]string{
-		"systemctl": "", "deb-systemd-invoke": "", "deb-systemd-helper": "", "getent": "", "stat": "echo 997", "rm": "",
+		"systemctl": "", "deb-systemd-invoke": "", "deb-systemd-helper": "", "getent": "", "stat": "echo 997", "rm": "", "check-files": "",
 	})
 	scripts := t.TempDir()
-	shell(t, root, `for name in postinst prerm postrm; do sed 's|/run/systemd/system|"$SYSTEMD"|' DEBIAN/$name >"$TO/$name"; done`, "TO="+scripts)
+	shell(t, root, `for name in postinst prerm postrm; do sed 's|/run/systemd/system|"$SYSTEMD"|; s|"[^"]*/check-files"|check-files|' DEBIAN/$name >"$TO/$name"; done`, "TO="+scripts)
 	for _, step := range []struct{ name, scripts, want string }{
 		{"upgrade", "run prerm upgrade 2; run postrm upgrade 2; run postinst configure 1", reload + "systemctl --quiet is-active sluice.service\nsystemctl --quiet is-active sluice-gateway.service\n"},
 		{"failed upgrade", "run postinst abort-upgrade 2", reload},

@@ -45,6 +45,8 @@ mkdir -p var/lib/{apt/lists/partial,dpkg/{info,updates}}
 for name in sluice sluice-gateway; do echo "$name:x:$(id -u):$(id -g):::"; done >etc/passwd
 printf '%s\n' 'Package: passwd' 'Status: install ok installed' 'Version: 1' 'Architecture: all' 'Maintainer: nobody' \
   'Description: stand-in' >var/lib/dpkg/status
+# The settings name files by their paths in the test, and the package's scripts put DPKG_ROOT in front of those.
+mkdir -p ".$(dirname "$PWD")" && ln -s "$PWD" ".$PWD"
 cat >apt.conf <<END
 Dir "$PWD/";
 Dir::State::status "$PWD/var/lib/dpkg/status";
@@ -76,7 +78,7 @@ func (m *machine) try(commands string) (output string, err error) {
 	local := strings.NewReplacer("/var/lib/", m.root+"/var/lib/", "/etc/", m.root+"/etc/", "/backup/", m.root+"/backup/")
 	cmd := exec.Command("bash", "-c", local.Replace(commands))
 	cmd.Dir = m.root
-	cmd.Env = append(os.Environ(), "ROOT="+m.root, "APT_CONFIG="+m.root+"/apt.conf", "SLUICE_ADMIN="+m.ip+":7090",
+	cmd.Env = append(os.Environ(), "ROOT="+m.root, "DPKG_ROOT="+m.root, "APT_CONFIG="+m.root+"/apt.conf", "SLUICE_ADMIN="+m.ip+":7090",
 		"PATH="+m.root+"/path:"+m.root+"/usr/bin:"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	return string(out), err

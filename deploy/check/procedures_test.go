@@ -12,7 +12,7 @@ import (
 // them on machines with real packages and nodes.
 
 // buildPackages writes the packages of the last release, of today's source, and of a release 9.9.9 that
-// exits when it starts. To keep them small, each has a script in place of the binary.
+// accepts every file but exits when it starts. To keep them small, each has a script in place of the binary.
 const buildPackages = `
 export DPKG_DEB_COMPRESSOR_LEVEL=0
 arch=$(dpkg --print-architecture) base=$(sed -n 's/^BASE ?= //p' Makefile)
@@ -25,7 +25,7 @@ pack "$TMP/clone" "$PWD/bin/tools/sluice-base"
 pack . "$BINARY"
 dpkg-deb --raw-extract "$TMP/dist/sluice_$(cat cmd/sluice/VERSION)_$arch.deb" "$TMP/broken"
 sed -i 's/^Version: .*/Version: 1:9.9.9/' "$TMP/broken/DEBIAN/control"
-printf '#!/bin/sh\nexit 1\n' >"$TMP/broken/usr/bin/sluice"
+printf '#!/bin/sh\n[ "$2" = check ]\n' >"$TMP/broken/usr/bin/sluice"
 dpkg-deb --root-owner-group --build "$TMP/broken" "$TMP/dist/sluice_9.9.9_$arch.deb" >/dev/null
 cat "$TMP/clone/cmd/sluice/VERSION" cmd/sluice/VERSION
 `
@@ -73,6 +73,9 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 	wantRelease(first, previous)
 	first.run("sed -i '/TOKEN_FILE/d' /etc/sluice/env")
 
+	rejectFiles(first, upgrade(current), rollback, previous, current)
+	wantRelease(first, previous)
+
 	first.wantFailure(upgrade("9.9.9"), "Job for sluice.service failed")
 	all[1].wantFailure("sluice status --members 3", "not healthy")
 	first.run(rollback)
@@ -113,6 +116,28 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 	fresh.configure()
 	fresh.run(rollback)
 	fresh.run("grep -q " + fresh.ip + " /etc/sluice-gateway/gateway.yaml")
+}
+
+// rejectFiles tries to upgrade m with files that the new release rejects. It leaves the previous release installed.
+func rejectFiles(m *machine, upgrade, rollback, previous, current string) {
+	m.t.Helper()
+	install := "apt install --yes ./bin/dist/sluice_" + current + "_*.deb"
+	m.run(`mkdir -p /etc/systemd/system/multi-user.target.wants && cd "$_" &&
+		ln -s /usr/lib/systemd/system/sluice.service /usr/lib/systemd/system/sluice-gateway.service .`)
+	for _, file := range []string{"/etc/sluice/policy.yaml", "/etc/sluice-gateway/gateway.yaml"} {
+		pid := m.run("cp " + file + " good.yaml; echo 'misspelled: 1' >>" + file + "; cat pid")
+		m.wantFailure(upgrade, "misspelled")
+		m.run("sluice version | grep -F 'sluice " + previous + " '")
+
+		// Without the manual's check, the package itself fails.
+		m.wantFailure(install, "dpkg --configure sluice")
+		m.run("kill -0 " + pid)
+		m.run("cp good.yaml " + file)
+		if strings.Contains(file, "gateway") {
+			m.run(install)
+		}
+		m.run(rollback)
+	}
 }
 
 // manualsBackup is the backup that the commands of persistence.md name.

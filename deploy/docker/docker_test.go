@@ -47,6 +47,12 @@ func TestOneNodeKeepsItsCountsInANewContainer(t *testing.T) {
 	m.await(awaitHTTP)
 	m.expect(check, "true")
 
+	checkFiles := strings.Replace(step(t, "docs/operations.md", "--volumes-from"), "NEW", "sluice:devel", 1)
+	m.run(checkFiles)
+	m.run("cd ~/sluice-docker/config && cp policy.yaml ../good.yaml && echo 'misspelled: 1' >>policy.yaml")
+	m.expect("! {\n"+checkFiles+"} 2>&1", "misspelled")
+	m.run("cd ~/sluice-docker/config && cp ../good.yaml policy.yaml")
+
 	for _, remove := range []string{"docker stop sluice && docker rm sluice && " + loadNewImage, "docker rm --force sluice"} {
 		m.run(remove + "; config=~/sluice-docker/config; " + start)
 		m.await(awaitHTTP)
