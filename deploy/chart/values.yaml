@@ -78,22 +78,14 @@ policy:
   # To manage the policy yourself, name a ConfigMap that has the policy under the key policy.yaml.
   # The chart then ignores `document`.
   existingConfigMap: ""
-  # Helm merges your tiers with the default tiers below. To remove a default tier, set it to null.
-  document:
-    tiers:
-      free:
-        windows: [{limit: 10, per: 1m}]
-        concurrent: 2
-        max_body: 10MiB
-      pro:
-        windows: [{limit: 60, per: 1m}]
-        concurrent: 10
-        max_body: 50MiB
-      enterprise:
-        windows: [{limit: 600, per: 1m}]
-        concurrent: 50
-        max_body: 200MiB
-    default_tier: free
+  # The whole policy. The chart adds no tiers to it. If it is empty, nodes have the built-in tiers:
+  # free (the default), pro and enterprise. An example:
+  #   document:
+  #     default_tier: free
+  #     tiers:
+  #       free: {windows: [{limit: 10, per: 1m}]}
+  #       pro: {windows: [{limit: 600, per: 1m}]}
+  document: {}
   # Optional. A ConfigMap with rule files in the format of envoyproxy/ratelimit. Nodes enforce these
   # rules in addition to the policy. See docs/envoy-gateway.md.
   envoyConfigMap: ""

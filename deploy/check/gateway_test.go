@@ -132,7 +132,7 @@ func TestNetworkPoliciesOfTheGateway(t *testing.T) {
 }
 
 func TestGatewayEgress(t *testing.T) {
-	const lookup = "policy: {document: {key_lookup: {url: 'http://app:81', changes_url: 'http://app:82'}}}"
+	const lookup = "policy: {document: {" + twoTiers + ", key_lookup: {url: 'http://app:81', changes_url: 'http://app:82'}}}"
 	for values, want := range map[string][]int{
 		gatewayWith(""): nil, // one rule without ports, which allows everything
 		gatewayWith("networkPolicy: {egress: []}"):                                 {grpcPort, 53, 53},

@@ -3,16 +3,23 @@
 package check_test
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"helm.sh/helm/v4/pkg/chart/common"
+	chartutil "helm.sh/helm/v4/pkg/chart/common/util"
+	core "k8s.io/api/core/v1"
 )
 
 // These tests run the manual's Helm commands with Helm 3 and Helm 4, against a real API server. It has no
-// controllers, so there are no pods. make test-helm installs the programs.
+// controllers, so there are no pods but the one that checks an upgrade, which the test runs
+// itself. make test-helm installs the programs.
 
 const (
 	kubernetesPrograms = "../../bin/kubernetes"
@@ -55,9 +62,44 @@ END`, "SERVER="+apiServer)
 		w.run(name, cmd)
 	}
 	kubeconfig := filepath.Join(dir, "kubeconfig")
-	await(t, "until "+programs+"/kubectl get --raw /readyz; do sleep 0.5; done; "+programs+"/kubectl create namespace limits",
+	await(t, "until "+programs+"/kubectl get --raw /readyz; do sleep 0.5; done; "+programs+"/kubectl create namespace limits; "+
+		programs+"/kubectl --namespace limits create serviceaccount default",
 		"KUBECONFIG="+kubeconfig, "KUBECACHEDIR="+dir, "no_proxy=*", "NO_PROXY=*")
+	playKubelet(t, func(args string) *exec.Cmd {
+		cmd := exec.Command(programs+"/kubectl", strings.Fields("--namespace limits "+args)...)
+		cmd.Env = []string{"KUBECONFIG=" + kubeconfig, "HOME=" + dir}
+		return cmd
+	})
 	return kubeconfig
+}
+
+// playKubelet runs each pod that checks an upgrade, and reports how it ended.
+func playKubelet(t *testing.T, kubectl func(args string) *exec.Cmd) {
+	dir, watch, done := t.TempDir(), kubectl("get pods --watch --output json"), make(chan struct{})
+	pods := json.NewDecoder(must(watch.StdoutPipe())(t))
+	if err := watch.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = watch.Process.Kill(); <-done; _ = watch.Wait() })
+	go func() {
+		defer close(done)
+		for pod := new(core.Pod); pods.Decode(pod) == nil; pod = new(core.Pod) {
+			if pod.Status.Phase != core.PodPending {
+				continue
+			}
+			var config core.ConfigMap
+			text, _ := kubectl("get configmap --output json " + pod.Name).Output()
+			phase := core.PodSucceeded
+			if err := errors.Join(json.Unmarshal(text, &config), runChecks(pod, &config, dir)); err != nil {
+				t.Log(err)
+				phase = core.PodFailed
+			}
+			patch := fmt.Sprintf(`patch pod %s --subresource status --patch {"status":{"phase":%q}}`, pod.Name, phase)
+			if out, err := kubectl(patch).CombinedOutput(); err != nil {
+				t.Errorf("%v: %s", err, out)
+			}
+		}
+	}()
 }
 
 // An operator has a checkout, one version of Helm, and no release yet.
@@ -130,6 +172,7 @@ func TestHelmCommandsOfTheManual(t *testing.T) {
 		for name, test := range map[string]func(operator){
 			"upgrade and rollback":   upgradeFromSetValues,
 			"the file alone decides": removeValues,
+			"rejected files":         rejectFilesWithHelm,
 			"autoscaler":             keepScaledPods,
 			"TLS and volumes":        addTLSAndVolumes,
 		} {
@@ -160,6 +203,19 @@ func upgradeFromSetValues(o operator) {
 	rollback := commandsUnder(t, operationsPage, "### Roll back with Helm")[0]
 	o.run(commandsUnder(t, operationsPage, "### Save the values")[0])
 
+	// The old chart merged its tiers into the policy.
+	out, err := o.try("helm upgrade sluice deploy/chart --namespace limits --reuse-values")
+	if err == nil || !strings.Contains(out, "--reset-values") {
+		t.Errorf("an upgrade that reuses the old chart's tiers must stop: %v\n%s", err, out)
+	}
+	out, err = o.try(setTag("new") + upgrade)
+	if err == nil || !strings.Contains(out, "would lose these settings") {
+		t.Fatalf("an upgrade that loses tiers must stop: %v\n%s", err, out)
+	}
+	file := filepath.Join(o.dir, "my-values.yaml")
+	merged := chartutil.MergeTables(valuesToCopy(t, out), values(t, file))
+	writeFile(t, file, must(common.Values(merged).YAML())(t))
+
 	// The old release admitted every pod.
 	if out, err := o.try(setTag("new") + upgrade); err == nil || !strings.Contains(out, "networkPolicy.gateways") {
 		t.Errorf("an upgrade that closes the network policy must stop first: %v\n%s", err, out)
@@ -180,9 +236,28 @@ func upgradeFromSetValues(o operator) {
 	wantTag("new")
 }
 
+// Files that the new image rejects never reach the pods, and don't block the next upgrade.
+func rejectFilesWithHelm(o operator) {
+	const newImage = "image: {tag: new}\n"
+	o.run("helm install sluice deploy/chart --namespace limits")
+	policy := o.get("configmap/sluice-policy", policyPath)
+	for _, values := range []string{rejectedPolicy, gatewayWith(rejectedRoutes)} {
+		writeFile(o.t, filepath.Join(o.dir, "my-values.yaml"), newImage+values)
+		out, err := o.try(commandsUnder(o.t, operationsPage, "### Upgrade with Helm")[0])
+		if err == nil || !strings.Contains(out, "sluice-check") {
+			o.t.Errorf("%s: want a failed check, got %v\n%s", values, err, out)
+		}
+		o.want(nodesObject, imagePath, "sluice:devel")
+		o.want("configmap/sluice-policy", policyPath, policy)
+		o.want("pod/sluice-check", ".status.phase", "Failed")
+	}
+	o.apply(newImage)
+	o.want(nodesObject, imagePath, "sluice:new")
+	o.want("pods", ".items", "[]")
+}
+
 func removeValues(o operator) {
-	const values = `policy: {document: {default_tier: null,
-  tiers: {free: null, pro: null, enterprise: null, own: {windows: [{limit: %d, per: 1m}]}}}}
+	const values = `policy: {document: {tiers: {own: {windows: [{limit: %d, per: 1m}]}}}}
 gateway: {enabled: true, upstream: "http://api", config: {%s}}`
 	o.run("helm install sluice deploy/chart --namespace limits")
 	o.apply(fmt.Sprintf(values, 1000, "limiting: off"))

@@ -65,7 +65,7 @@ func TestPolicyNamesTheMountedLookupFiles(t *testing.T) {
 		{"{token: {name: app, key: bearer}}", "secret/app/bearer", ""},
 		{"{caSecret: app-tls}", "", "secret/app-tls/ca.crt"},
 	} {
-		all := objectsOf(t, "policy: {document: {key_lookup: {url: 'https://app'}}, lookup: "+test.lookup+"}")
+		all := objectsOf(t, withTiers("policy: {document: {key_lookup: {url: 'https://app'}}, lookup: "+test.lookup+"}"))
 		var policy struct {
 			Lookup map[string]string `json:"key_lookup"`
 		}
@@ -114,7 +114,7 @@ func TestNetworkPolicyLetsLookupsOut(t *testing.T) {
 		"{existingConfigMap: limits, lookup: {port: 3000, changesPort: 3001}}":                                      {dns, 3000, 3001},
 	} {
 		var open []int32
-		for _, rule := range only[*networking.NetworkPolicy](t, objectsOf(t, "policy: "+policy))[0].Spec.Egress {
+		for _, rule := range only[*networking.NetworkPolicy](t, objectsOf(t, withTiers("policy: "+policy)))[0].Spec.Egress {
 			for _, port := range rule.Ports {
 				if len(rule.To) == 0 && *port.Protocol == core.ProtocolTCP {
 					open = append(open, port.Port.IntVal)

@@ -52,7 +52,10 @@ func TestMistakesAreRefused(t *testing.T) {
 		{"extraEnv: [{name: A}]", "/extraEnv/0"},
 		{"extraEnv: [{name: A, value: 1}]", "/extraEnv/0/value"},
 		{"policy: {document: text}", "/policy/document"},
-		{"policy: {document: null}", "policy.document"},
+		{"policy: {document: {tiers: {}, require_known_keys: true}}", "copy these lines"},
+		{"policy: {document: {tiers: {pro: {concurrent: 5}}}}", "policy.document.tiers.pro.windows"},
+		{"policy: {document: {tiers: {pro: {windows: none}}}}", "/policy/document/tiers/pro/windows"},
+		{"policy: {document: {tiers: {pro: {meters: {search: never}}}}}", "/policy/document/tiers/pro/meters/search"},
 		{"policy: {envoyConfigMap: Limits}", "/policy/envoyConfigMap"},
 		{"policy: {envoyConfigMap: limits}\nconfig: {envoyRateLimit: false}", "policy.envoyConfigMap"},
 		{"policy: {xds: {server: gateway}}", "/policy/xds/server"},
@@ -72,7 +75,7 @@ func TestMistakesAreRefused(t *testing.T) {
 		{"policy: {document: {tiers: {free: {windows: [{limit: 1, per: 31d}]}}}}", "policy.document.tiers.free.windows[0].per"},
 		{"policy: {document: {tiers: {free: {windows: [{limit: 1, per: 719h61m}]}}}}", "policy.document.tiers.free.windows[0].per"},
 		{"policy: {document: {tiers: {free: {windows: [{limit: 1, per: 9ms}]}}}}", "policy.document.tiers.free.windows[0].per"},
-		{"policy: {document: {tiers: {free: {max_body: 10 MB}}}}", "/policy/document/tiers/free/max_body"},
+		{"policy: {document: {tiers: {free: {max_body: large}}}}", "/policy/document/tiers/free/max_body"},
 		{"policy: {document: {tiers: {'a b': {windows: [{limit: 1}]}}}}", "a b"},
 		{"policy: {document: {call_limits: {limit: 0}}}", "/policy/document/call_limits/limit"},
 		{"policy: {document: {call_limits: {per: 31d}}}", "policy.document.call_limits.per"},
@@ -157,7 +160,7 @@ func TestMistakesAreRefused(t *testing.T) {
 		{gatewayWith("nodes: {clientSecret: a}"), "gateway.nodes.clientSecret"},
 		{gatewayWith("") + "tls: {gateways: {secret: a, clientCA: b}}", "gateway.nodes.clientSecret"},
 	} {
-		v, err := common.ReadValues([]byte(mistake.values))
+		v, err := common.ReadValues([]byte(withTiers(mistake.values)))
 		if err != nil {
 			t.Fatalf("%s: %v", mistake.values, err)
 		}
@@ -175,21 +178,29 @@ func TestGoodPoliciesGoThrough(t *testing.T) {
 	for _, document := range []string{
 		"tiers: {free: {windows: [{limit: 1000000000, per: 30d}, {limit: 5}]}}",
 		"tiers: {free: {windows: [{limit: 10, per: 720h}, {limit: 5, per: 1h30m}, {limit: 4, per: 1.5s}, {limit: 1, per: 10000us}]}}",
-		"tiers: {free: {concurrent: 100000, shadow: true, max_body: 1048576}, pro: {max_body: 500kB}}",
+		"tiers: {a: {concurrent: 100000, shadow: true, max_body: 1048576}, b: {concurrent: 0, max_body: 500kB}}",
+		"tiers: {free: {meters: {search: [{limit: 10, per: 1m}], exports: none}, concurrent: none},\n" +
+			"  enterprise: {windows: unlimited, meters: {search: unlimited, exports: unlimited}, concurrent: unlimited}}",
+		"tiers: {free: {windows: [{limit: 1_000, per: 15 minutes}, {limit: '1_000_000', per: calendar month}], max_body: 25 MB}}",
+		"keys: [{sha256: '" + hash + "', tier: pro, windows: unlimited, concurrent: unlimited}]",
+		"key_lookup: {url: 'https://app', ttl: 5 minutes, max_stale: 1h}\ncall_limits: {per: hour}",
 		"tiers: {free: null, pro: null, enterprise: null, only: {windows: [{limit: 1}]}}\ndefault_tier: null\nkeys: [{sha256: '" + hash + "'}]",
 		"call_limits: {}",
 		"organizations: {acme: {tier: pro}}\nkeys: [{sha256: '" + hash + "', tier: '@organization', organization: acme}]",
 		"tiers: {pro: {meters: {tokens: [{limit: 9, per: 1d}]}}}\ncall_limits: {meters: {tokens: {limit: 99}}}",
-		"organizations: {acme: {tier: pro, name: Acme}}\nkeys: [{sha256: '" + hash + "', name: Ann, meters: {tokens: [{limit: 9}]}}]",
+		"default_tier: free\norganizations: {acme: {tier: pro, name: Acme}}\nkeys: [{sha256: '" + hash + "', name: Ann, meters: {tokens: [{limit: 9}]}}]",
 		"tiers: {pro: {windows: [{limit: 5, per: calendar_day}], meters: {tokens: [{limit: 9, per: calendar_month}]}}}\n" +
 			"organizations: {acme: {tier: pro, renews_on: 31}}\nkeys: [{sha256: '" + hash + "', renews_on: 1, windows: [{limit: 3, per: calendar_month}]}]",
 		"organizations: {acme: {tier: pro, status: suspended}}\ncount_organizations: true",
-		"key_lookup: {url: 'http://app:8080/keys?v=1', prefixes: [sk_live_, k], ttl: 1s, max_stale: 2s, on_failure: default_tier}",
+		"default_tier: free\nkey_lookup: {url: 'http://app:8080/keys?v=1', prefixes: [sk_live_, k], ttl: 1s, max_stale: 2s, on_failure: default_tier}",
 		"key_lookup: {url: 'https://app', changes_url: 'https://app/changes', ttl: 1d, max_stale: 30d, on_failure: deny}",
 		"envoy: {charges: [{domain: llm, rule: user.tokens}], together: true}",
 		"call_limits: {limit: 1000000000, per: 30d, concurrent: 0}",
 		"keys: [{sha256: '" + strings.ToUpper(hash) + "', tier: pro, status: suspended, windows: [{limit: 3, per: 1s}], concurrent: 0}]\nrequire_known_keys: true",
 	} {
+		if !strings.HasPrefix(document, "tiers:") {
+			document += "\n" + twoTiers
+		}
 		v, err := common.ReadValues([]byte("policy:\n  document:\n    " + strings.ReplaceAll(document, "\n", "\n    ")))
 		if err != nil {
 			t.Fatalf("%s: %v", document, err)

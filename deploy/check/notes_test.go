@@ -40,7 +40,7 @@ func TestNotesHaveWholeCommands(t *testing.T) {
 		{"tls: {certManager: {enabled: true, issuer: {name: a}}}", "  " + status + " --admin-tls-ca /etc/sluice/tls-admin/tls.crt --admin-tls-name " + nodeName + "\n"},
 		{"tls: {admin: {secret: a, clientCA: b}}", "  kubectl --namespace limits rollout status statefulset/sluice\n"},
 	} {
-		v, err := common.ReadValues([]byte(test.values))
+		v, err := common.ReadValues([]byte(withTiers(test.values)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +84,7 @@ func TestNotesSayWhoReachesTheNodes(t *testing.T) {
 		{"policy: {existingConfigMap: a, lookup: {token: {name: b}}}", "WARNING: key lookups will fail", "ca_file"},
 		{"policy: {existingConfigMap: a, lookup: {caSecret: b, port: 8443}}", "\n  ca_file: lookup-ca.crt\n", "WARNING"},
 	} {
-		values, err := common.ReadValues([]byte(test.values))
+		values, err := common.ReadValues([]byte(withTiers(test.values)))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -71,13 +71,16 @@ func renderChart(c *helmchart.Chart, v common.Values) (map[string]string, error)
 
 // renderValues returns what templates see on the oldest Kubernetes that the chart is for.
 func renderValues(c *helmchart.Chart, v common.Values) (common.Values, error) {
+	return releaseValues(c, v, common.ReleaseOptions{Name: "sluice", Namespace: namespace, Revision: 1, IsInstall: true})
+}
+
+func releaseValues(c *helmchart.Chart, v common.Values, release common.ReleaseOptions) (common.Values, error) {
 	oldest, err := minKubernetes(c)
 	if err != nil {
 		return nil, err
 	}
 	caps := common.DefaultCapabilities.Copy()
 	caps.KubeVersion = *oldest
-	release := common.ReleaseOptions{Name: "sluice", Namespace: namespace, Revision: 1, IsInstall: true}
 	return chartutil.ToRenderValues(c, v, release, caps)
 }
 
@@ -90,6 +93,7 @@ type object interface {
 var kinds = map[string]func() object{
 	"v1/ConfigMap":                            func() object { return new(core.ConfigMap) },
 	"v1/Namespace":                            func() object { return new(core.Namespace) },
+	"v1/Pod":                                  func() object { return new(core.Pod) },
 	"v1/Service":                              func() object { return new(core.Service) },
 	"apps/v1/Deployment":                      func() object { return new(apps.Deployment) },
 	"apps/v1/StatefulSet":                     func() object { return new(apps.StatefulSet) },

@@ -1,6 +1,8 @@
 package check_test
 
 import (
+	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -28,9 +30,13 @@ func changesIn(message string) (settings []string) {
 func installed(t *testing.T, version, values string) cluster {
 	c := must(loader.Load(chart))(t)
 	c.Metadata.Version = version
-	files := must(renderChart(c, read(t, values)))(t)
+	return clusterWith(t, must(renderChart(c, read(t, values)))(t))
+}
+
+// clusterWith returns a cluster with those of the rendered objects that the chart looks up.
+func clusterWith(t *testing.T, files map[string]string) cluster {
 	var live []runtime.Object
-	for _, name := range []string{"statefulset", "networkpolicy"} {
+	for _, name := range []string{"statefulset", "networkpolicy", "policy"} {
 		if text := files["sluice/templates/"+name+".yaml"]; strings.TrimSpace(text) != "" {
 			o := new(unstructured.Unstructured)
 			if err := yaml.Unmarshal([]byte(text), o); err != nil {
@@ -49,7 +55,8 @@ func TestHelmStopsAnUpgradeThatCouldCutCallersOff(t *testing.T) {
 		httpTokens = "secrets: {httpTokens: {name: tokens}}\n"
 		operators  = "networkPolicy: {gateways: any, operators: [{podSelector: {}}]}\n"
 		wildcard   = `tls: {gateways: {secret: s, clientCA: ca, allow: [edge.corp.test]}, admin: {secret: s, clientCA: ca, allow: ["*.corp.test"]}}` + "\n"
-		lookup     = "key_lookup: {url: 'https://app/keys', prefixes: [sk_live_a]}"
+		ownTiers   = "policy: {document: {" + twoTiers + "}}"
+		lookup     = twoTiers + ", key_lookup: {url: 'https://app/keys', prefixes: [sk_live_a]}"
 	)
 	upstreamKey := gatewayWith("upstreamKey: {name: a}")
 	for _, test := range []struct {
@@ -71,8 +78,8 @@ func TestHelmStopsAnUpgradeThatCouldCutCallersOff(t *testing.T) {
 		{"0.6.0", open, open + wildcard, []string{"tls.admin.allow"}},
 		{"0.6.0", open, open + strings.Replace(wildcard, "*.corp", "*.ops", 1), nil},
 		{"0.6.0", open, open + upstreamKey + "policy: {existingConfigMap: policy}", []string{"gateway.upstreamKey"}},
-		{"0.6.0", open, open + upstreamKey + "policy: {document: {" + lookup + "}}", []string{"gateway.upstreamKey"}},
-		{"0.6.0", open, open + upstreamKey + "policy: {document: {require_known_keys: true, " + lookup + "}}", nil},
+		{"0.6.0", open + ownTiers, open + upstreamKey + "policy: {document: {" + lookup + "}}", []string{"gateway.upstreamKey"}},
+		{"0.6.0", open + ownTiers, open + upstreamKey + "policy: {document: {require_known_keys: true, " + lookup + "}}", nil},
 		{"0.7.0", open, httpTokens + wildcard, nil},
 	} {
 		c := must(loader.Load(chart))(t)
@@ -151,6 +158,56 @@ func TestThePackageStopsAnUpgradeThatCouldCutCallersOff(t *testing.T) {
 		out := s.dpkg(t, "3>&1 "+step.dpkg)
 		if got := shell(t, s.root, "cat usr/bin/sluice"); got != step.installed+"\n" || !strings.Contains(out, step.prints) {
 			t.Errorf("%s leaves the program %q, and prints:\n%s", step.name, got, out)
+		}
+	}
+}
+
+// The commands for plain manifests and Docker change nothing if the new release rejects the policy.
+func TestOtherUpgradesCheckThePolicyFirst(t *testing.T) {
+	programs := standIns(t, map[string]string{
+		"kubectl": `[ "$3" != get ] || cat "$POLICY"`,
+		"go":      `shift 2; exec "$BINARY" "$@"`,
+		"docker":  `[ "$1" = run ] && exec "$BINARY" policy check "$POLICY"; echo serve`,
+	})
+	for commands, lastStep := range map[string]string{
+		commandsUnder(t, manifestsReadme, "## Upgrade")[0]:                               " set image ",
+		commandsUnder(t, operationsPage, "### Upgrade with Docker or a plain binary")[0]: ".Config.Env",
+	} {
+		for policy, accepted := range map[string]bool{twoTiers: true, twoTiers + "\nmisspelled: 1": false} {
+			dir := t.TempDir()
+			writeFile(t, filepath.Join(dir, "policy.yaml"), policy)
+			out := shell(t, dir, `ln -s "$DEPLOY" deploy; exec 3>&1; set +e; `+commands+"true", "POLICY=policy.yaml",
+				"BINARY="+binary, "DEPLOY="+must(filepath.Abs(".."))(t), "PATH="+programs+":"+os.Getenv("PATH"))
+			if strings.Contains(out, lastStep) != accepted {
+				t.Errorf("with the policy %q, the commands run:\n%s", policy, out)
+			}
+		}
+	}
+}
+
+// A running service may have its file from a drop-in, as a variable or as a flag.
+func TestCheckFilesFindsTheFilesOfARunningService(t *testing.T) {
+	dir := t.TempDir()
+	shell(t, "../debian", `mkdir -p "$TO"/usr/{bin,share/sluice} "$TO/etc/sluice"; ln -s "$BINARY" "$TO/usr/bin/sluice"
+		sed "s|/run/systemd/system|/|; s|\$DPKG_ROOT/etc|$TO/etc|" check-files >"$TO/usr/share/sluice/check-files"`,
+		"TO="+dir, "BINARY="+binary)
+	writeFile(t, filepath.Join(dir, "good"), twoTiers)
+	writeFile(t, filepath.Join(dir, "bad"), "misspelled: 1")
+	programs := standIns(t, map[string]string{"systemctl": `[ "$5" = sluice.service ] && echo "$NODE" || echo 0`})
+	for _, c := range []struct{ envFile, variable, flags, want string }{
+		{"", "", "", "accepted"},
+		{"#SLUICE_POLICY=$PWD/bad", "$PWD/good", "", "accepted"},
+		{"", "$PWD/bad", "", "rejected"},
+		{`SLUICE_POLICY='$PWD/good' `, "$PWD/bad", "", "accepted"},
+		{"SLUICE_POLICY=$PWD/good", "", "--policy $PWD/bad", "rejected"},
+		{"SLUICE_POLICY=$PWD/bad", "", "--policy=$PWD/good", "accepted"},
+	} {
+		// The script's parent process stands in for the node.
+		got := shell(t, dir, fmt.Sprintf(`echo "%s" >etc/sluice/env
+			SLUICE_POLICY=%s sh -c 'NODE=$$ sh usr/share/sluice/check-files && echo accepted || echo rejected' node %s 3>&2`,
+			c.envFile, c.variable, c.flags), "DPKG_ROOT=", "PATH="+programs+":"+os.Getenv("PATH"))
+		if got != c.want+"\n" {
+			t.Errorf("%+v: %s", c, got)
 		}
 	}
 }

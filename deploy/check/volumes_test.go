@@ -8,6 +8,7 @@ import (
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"helm.sh/helm/v4/pkg/engine"
 	apps "k8s.io/api/apps/v1"
+	core "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
@@ -19,7 +20,10 @@ import (
 type cluster struct{ dynamic.Interface }
 
 func (c cluster) GetClientFor(_, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
-	if kind == "NetworkPolicy" {
+	switch kind {
+	case "ConfigMap":
+		return c.Resource(core.SchemeGroupVersion.WithResource("configmaps")), true, nil
+	case "NetworkPolicy":
 		return c.Resource(networking.SchemeGroupVersion.WithResource("networkpolicies")), true, nil
 	}
 	return c.Resource(apps.SchemeGroupVersion.WithResource("statefulsets")), true, nil

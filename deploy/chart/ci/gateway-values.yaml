@@ -5,6 +5,10 @@ tls:
   certManager: {enabled: true, issuer: {name: nodes}}
 policy:
   document:
+    default_tier: free
+    tiers:
+      free: {windows: [{limit: 10, per: 1m}]}
+      pro: {windows: [{limit: 60, per: 1m}]}
     require_known_keys: true
     keys: [{sha256: b2817799acd7f3337c32f967a7c4ca32a767c94190298bace3e0447120385c09, tier: pro}]
 networkPolicy:

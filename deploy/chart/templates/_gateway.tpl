@@ -44,6 +44,7 @@ settings, that takes up to 60 s for a pod that stops, and about 20 s for a new o
 {{- define "sluice.gateway.config" -}}
 {{- $gateway := include "sluice.gateway" . | fromYaml -}}
 {{- $config := $gateway.config -}}
+{{- include "sluice.removeAnchorFields" $config -}}
 {{- $_ := set $config "limiter" (printf "dns:///%s-nodes.%s.svc:7070" (include "sluice.fullname" .) .Release.Namespace) -}}
 {{- $_ := set $config "policy" "/etc/sluice/policy/policy.yaml" -}}
 {{- if $gateway.upstreamKey.name -}}
@@ -120,7 +121,7 @@ mounted, so the gateway never sees the nodes' private key.
 {{- fail (printf "gateway.config.%s: is set by the chart, so remove it. %s" $field $fix) -}}
 {{- end -}}
 {{- end -}}
-{{- $policy := .Values.policy.document | default dict -}}
+{{- $policy := include "sluice.document" . | fromYaml -}}
 {{- if and $gateway.upstreamKey.name (not (or .Values.policy.existingConfigMap $policy.keys $policy.key_lookup $gateway.config.key_from)) -}}
 {{- fail "gateway.upstreamKey: only customers get this key, and the policy has none. List their keys in policy.document.keys, or look them up with policy.document.key_lookup" -}}
 {{- end -}}
@@ -134,7 +135,7 @@ mounted, so the gateway never sees the nodes' private key.
 {{- fail "gateway.nodes.clientSecret: is required, because tls.gateways.clientCA makes the nodes ask for a client certificate. Name a Secret with the gateway's certificate, or set secrets.grpcTokens" -}}
 {{- end -}}
 {{- with and (not .Values.policy.existingConfigMap) ($gateway.config.anonymous).tier -}}
-{{- if not (or (hasPrefix "=" .) (hasKey $.Values.policy.document.tiers .)) -}}
+{{- if not (or (hasPrefix "=" .) (hasKey ($policy.tiers | default dict) .)) -}}
 {{- fail "gateway.config.anonymous.tier: must be the name of a tier in policy.document.tiers" -}}
 {{- end -}}
 {{- end -}}

@@ -178,11 +178,9 @@ value of the last upgrade.
 {{- else if (.Values.policy.xds).tlsSecret -}}
 {{- fail "policy.xds.tlsSecret: requires policy.xds.server" -}}
 {{- end -}}
-{{- if and (not .Values.policy.existingConfigMap) (not .Values.policy.document) -}}
-{{- fail "policy.document: is required unless you set policy.existingConfigMap" -}}
-{{- end -}}
 {{- if not .Values.policy.existingConfigMap -}}
-{{- include "sluice.checkPolicy" .Values.policy.document -}}
+{{- include "sluice.checkMergedTiers" . -}}
+{{- include "sluice.checkPolicy" (include "sluice.document" . | fromYaml) -}}
 {{- end -}}
 {{- include "sluice.checkLookup" . -}}
 {{- include "sluice.checkUpgrade" . -}}

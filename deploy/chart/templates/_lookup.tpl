@@ -32,9 +32,9 @@ What the values say about key lookups, as YAML:
 {{- $host }}{{ if not (regexMatch ":[0-9]+$" $host) }}:{{ hasPrefix "https:" . | ternary 443 80 }}{{ end -}}
 {{- end -}}
 
-{{/* policy.document, with the mounted files named in its key_lookup. */}}
+{{/* The policy file: policy.document, with the mounted files named in its key_lookup. */}}
 {{- define "sluice.policy" -}}
-{{- $document := deepCopy .Values.policy.document -}}
+{{- $document := include "sluice.document" . | fromYaml -}}
 {{- with $document.key_lookup -}}
 {{- $_ := merge . (include "sluice.lookup" $ | fromYaml).files -}}
 {{- end -}}
@@ -43,10 +43,13 @@ What the values say about key lookups, as YAML:
 
 {{/*
 The source of the volume "policy". The token and the CA share the policy's folder, so a policy with
-relative paths works unchanged on a laptop, on a server and in a pod.
+relative paths works unchanged on a laptop, on a server and in a pod. It takes a list of the root
+context and the suffix of the chart's ConfigMap that has the policy.
 */}}
 {{- define "sluice.policyVolume" -}}
-{{- $configMap := .Values.policy.existingConfigMap | default (printf "%s-policy" (include "sluice.fullname" .)) -}}
+{{- $suffix := last . -}}
+{{- with first . -}}
+{{- $configMap := .Values.policy.existingConfigMap | default (printf "%s-%s" (include "sluice.fullname" .) $suffix) -}}
 {{- $files := (include "sluice.lookup" . | fromYaml).files -}}
 {{- if $files -}}
 projected:
@@ -71,6 +74,7 @@ projected:
 {{- else -}}
 configMap:
   name: {{ $configMap }}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 

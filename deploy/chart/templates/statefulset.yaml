@@ -167,7 +167,7 @@ spec:
             {{- end }}
       volumes:
         - name: policy
-          {{- include "sluice.policyVolume" . | nindent 10 }}
+          {{- include "sluice.policyVolume" (list . "policy") | nindent 10 }}
         {{- with .Values.policy.envoyConfigMap }}
         - name: envoy
           configMap:

@@ -113,7 +113,7 @@ spec:
           configMap:
             name: {{ $name }}
         - name: policy
-          {{- include "sluice.policyVolume" . | nindent 10 }}
+          {{- include "sluice.policyVolume" (list . "policy") | nindent 10 }}
         {{- range $folder, $secret := $secrets }}
         - name: {{ $folder }}
           secret:
