@@ -136,7 +136,7 @@ secrets:
   # Optional tokens that authenticate callers of the gRPC port, one token per line.
   grpcTokens: {name: "", key: tokens}
   # Optional tokens that authenticate callers of the HTTP port, including /v1/auth. A gateway can set
-  # a request's tier or cost only if the port has tokens.
+  # a request's tier, or a cost of 0, only if the port has tokens.
   httpTokens: {name: "", key: tokens}
   # Optional tokens that authenticate callers of the admin port. Without tokens or tls.admin.clientCA,
   # other pods get only probes and metrics from that port.

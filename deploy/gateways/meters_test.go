@@ -13,6 +13,6 @@ func TestNginxMetersByRoute(t *testing.T) {
 	s.edits = []edit{nginx.byRoute, meter}
 	g, key := nginx.start(t, s), newKey()
 	g.send(t, "GET", "/api/reports/1", key, "").wants(t, 200, "X-RateLimit-Remaining", "2", "X-RateLimit-Remaining-Search", "0")
-	g.send(t, "GET", "/api/reports/1", key, "").wants(t, 429, "X-RateLimit-Remaining", "2", "X-RateLimit-Remaining-Search", "0")
+	g.send(t, "GET", "/api/reports/1", key, "").wants(t, 429, "X-RateLimit-Remaining", "0", "X-RateLimit-Remaining-Search", "0")
 	g.send(t, "GET", "/api/items", key, "").wants(t, 200, "X-RateLimit-Remaining", "1")
 }

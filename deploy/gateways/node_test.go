@@ -42,8 +42,8 @@ func startNode(t *testing.T, change ...func(*server.Config)) *server.Node {
 	p, err := policy.Parse(fmt.Appendf(nil, `
 tiers:
   free: {windows: [{limit: 2, per: 1m}], concurrent: 1, meters: {search: [{limit: 1, per: 1m}]}}
-  enterprise: {windows: [{limit: 100, per: 1m}], concurrent: 1}
-  daily: {windows: [{limit: 1, per: 1d}]}
+  enterprise: {windows: [{limit: 100, per: 1m}], concurrent: 1, meters: {search: unlimited}}
+  daily: {windows: [{limit: 1, per: 1d}], concurrent: none, meters: {search: unlimited}}
 default_tier: free
 keys:
   - {sha256: "%s", status: suspended}

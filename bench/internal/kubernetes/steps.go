@@ -175,7 +175,7 @@ func (t *trial) replaced(ctx context.Context, pod string, end func() error) erro
 // changePolicy adds a tier, and waits until all nodes know it. No pod restarts.
 func changePolicy(ctx context.Context, t *trial) error {
 	tiers := t.values["policy"].(object)["document"].(object)["tiers"].(object)
-	tiers["added"] = object{"windows": []object{{"limit": 1, "per": "1m"}}}
+	tiers["added"] = object{"windows": []object{{"limit": 1, "per": "1m"}}, "concurrent": 0}
 	pods, err := t.identities(ctx)
 	if err != nil {
 		return err
