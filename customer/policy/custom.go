@@ -21,6 +21,14 @@ func CutLimits(text string) (tier, limits string) {
 	return tier, limits
 }
 
+// CustomLimitsOf returns the limits that a lookup has returned next to the tier of t, or "".
+func CustomLimitsOf(t *limiter.Tier) string {
+	if first, _, _ := strings.Cut(t.Spec().Variant, layerSeparator); IsCallLimits(first) {
+		return first
+	}
+	return ""
+}
+
 // OfLookup is [Policy.OfCall] for a tier that a key lookup has returned. It also finds removed tiers, and
 // the results of [WithLimits].
 func (p *Policy) OfLookup(named string) (*limiter.Tier, error) {

@@ -78,7 +78,10 @@ func describeTier(resp *adminv1.InspectResponse, tier *limiter.Tier) {
 	if tier == nil {
 		return
 	}
-	resp.Tier, resp.Concurrent, resp.Shadow = tier.Name(), tier.Concurrent(), tier.Shadow()
+	resp.Tier, resp.Shadow, resp.ExcludedMeters = tier.Name(), tier.Shadow(), slices.Clone(tier.Excluded())
+	if resp.UnlimitedRuns = tier.UnlimitedRuns(); !resp.GetUnlimitedRuns() {
+		resp.Concurrent = tier.Concurrent()
+	}
 	resp.RenewsOn, resp.Quota = health.RenewalDay(tier), account.AppliedQuota(tier)
 }
 

@@ -57,7 +57,7 @@ func (in *inspection) ownerInOrganization(k peer.LimitedKey, cached *cachedAnswe
 	case listed != nil && listed.Name == id:
 		return adminv1.Owner_OWNER_KEY, in.names.policy.KeyName(k.SHA256)
 	case cached != nil && cached.Organization.Name == id:
-		return adminv1.Owner_OWNER_KEY, cached.Name
+		return adminv1.Owner_OWNER_KEY, cmp.Or(in.names.policy.KeyName(k.SHA256), cached.Name)
 	}
 	return adminv1.Owner_OWNER_UNSPECIFIED, ""
 }

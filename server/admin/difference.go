@@ -23,6 +23,7 @@ type plan struct {
 
 type planTier struct {
 	name     string
+	custom   string // limits next to the tier
 	renewsOn uint32
 	quota    limiter.Quota
 }
@@ -31,7 +32,7 @@ func planTierOf(tier *limiter.Tier) planTier {
 	if tier == nil {
 		return planTier{}
 	}
-	return planTier{tier.Name(), health.RenewalDay(tier), tier.Quota()}
+	return planTier{tier.Name(), policy.CustomLimitsOf(tier), health.RenewalDay(tier), tier.Quota()}
 }
 
 func (e *enforcement) planOf(c *cachedAnswer) plan {
@@ -47,6 +48,9 @@ func (e *enforcement) planOf(c *cachedAnswer) plan {
 
 func (t planTier) String() string {
 	text := "tier " + cmp.Or(t.name, "not in the policy")
+	if t.custom != "" {
+		text += ", limits " + t.custom
+	}
 	if t.renewsOn > 0 {
 		text += fmt.Sprintf(", renews on day %d", t.renewsOn)
 	}

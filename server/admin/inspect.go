@@ -114,7 +114,9 @@ func (in *inspection) describe(ctx context.Context) {
 	}
 	if o := resolved.Organization; o != nil && of.organization == "" {
 		resp.MemberOf, resp.MemberOfName, resp.MemberOfRenewsOn = o.Name, o.DisplayName, health.RenewalDay(o.Tier)
+		resp.MemberOfBillingDay = uint32(o.RenewsOn)
 	}
+	resp.BillingDay = uint32(resolved.RenewsOn)
 	if of.key != (limiter.Key{}) {
 		resp.Identity = of.key.ID.String()
 	}

@@ -138,7 +138,8 @@ func (n *names) resolve(of subject, req keyRequest, last lastUse) (r policy.Reso
 	case req.GetKey() != "":
 		return n.resolveText(req.GetKey(), req.GetTier(), last)
 	case listed.Known:
-		return listed, false, nil
+		r, err = n.withTierOfCall(listed, req.GetTier(), last)
+		return r, false, err
 	case req.GetTier() != "":
 		tier, err := n.policy.OfCall(req.GetTier())
 		return policy.Resolution{Tier: tier, Status: policy.Active}, false, err
@@ -153,8 +154,16 @@ func (n *names) resolve(of subject, req keyRequest, last lastUse) (r policy.Reso
 // resolveText is resolve for a key whose text is known.
 func (n *names) resolveText(key, tier string, last lastUse) (r policy.Resolution, assumed bool, err error) {
 	r, err = n.policy.Resolve(key, tier)
-	if r.Known || tier != "" {
+	if tier != "" {
 		return r, false, err
+	}
+	if r.Known {
+		assumed = keyname.IsAddress(key) && r.Status == policy.Active && leavesTierToCall(&r) && last().Tier == nil
+		if _, ok := n.policy.Tier(keyname.AddressTier); ok && assumed {
+			tier = keyname.AddressTier // as gateways name it by default
+		}
+		r, err = n.withTierOfCall(r, tier, last)
+		return r, assumed, err
 	}
 	// With require_known_keys an unlisted key is denied whatever tier it had before, unless it is a scope of a listed key
 	// or that tier has any_key.
@@ -162,6 +171,25 @@ func (n *names) resolveText(key, tier string, last lastUse) (r policy.Resolution
 		return used, false, nil
 	}
 	return r, r.Tier != nil, err
+}
+
+// leavesTierToCall reports whether a listed key's entry names neither a tier nor an organization.
+func leavesTierToCall(r *policy.Resolution) bool { return r.Entry.Tier == nil && r.Organization == nil }
+
+// withTierOfCall returns what a listed key gets in a call that names this tier, or for "" in its latest call.
+func (n *names) withTierOfCall(listed policy.Resolution, tier string, last lastUse) (policy.Resolution, error) {
+	switch {
+	case !leavesTierToCall(&listed):
+	case tier != "":
+		named, err := n.policy.OfCall(tier)
+		if err != nil {
+			return policy.Resolution{}, err
+		}
+		return n.policy.ListedIn(listed.SHA256, named), nil
+	case last().Known:
+		listed.Tier = last().Tier
+	}
+	return listed, nil
 }
 
 // resolveError returns an error of [policy.Policy.Resolve] as one that names the field, and nil for nil.

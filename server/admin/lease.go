@@ -28,11 +28,12 @@ func (s *service) ListLeases(ctx context.Context, req *adminv1.ListLeasesRequest
 	names := s.names.Load()
 	var of *limiter.Key
 	if req.Key != nil {
-		key, err := s.subjectOf(ctx, names, &adminv1.InspectRequest{Key: req.GetKey()})
+		whose := &adminv1.InspectRequest{Key: req.GetKey()}
+		key, err := s.subjectOf(ctx, names, whose)
 		if err != nil {
 			return nil, err
 		}
-		of = new(names.countedKey(key, s.keyStanding(ctx, names, key).Resolution))
+		of = new(names.countedKey(key, s.keyStanding(ctx, names, key, whose).Resolution))
 	}
 	leases, more, err := s.Cluster.Leases(ctx, of, limit)
 	if err != nil {

@@ -125,14 +125,16 @@ func (s *service) limitedKeys(ctx context.Context, names *names, all []ranked, b
 
 // rankByUse asks the holders of keys how much each has used. It returns those that have used anything, the one with the largest
 // share of a window first, and counts in resp how many it has compared. It blocks for about memberTimeout at most. Keys without
-// an answer count in resp.Undecided, and keys without a tier are left out.
+// an answer count in resp.Undecided, and keys without a tier or any limit are left out.
 func (s *service) rankByUse(ctx context.Context, n *names, keys []ranked, resp *adminv1.ListLimitedResponse) (used []ranked) {
 	var checks []limiter.KeyCheck
 	starts := make([]int, len(keys)+1) // where the checks of each key begin
 	for i, k := range keys {
 		if tier := n.tierOf(k.LimitedKey); tier != nil {
 			key := limiter.Key{Partition: k.Partition, ID: k.ID}
-			checks = append(checks, limiter.KeyCheck{Key: key, Tier: tier})
+			if tier.ShownLimit() > 0 {
+				checks = append(checks, limiter.KeyCheck{Key: key, Tier: tier})
+			}
 			for _, m := range tier.Meters() {
 				checks = append(checks, limiter.KeyCheck{Key: key.Meter(m.MeterName()), Tier: m})
 			}
@@ -161,7 +163,7 @@ func (s *service) rankByUse(ctx context.Context, n *names, keys []ranked, resp *
 func (k *ranked) noteFullest(checks []limiter.KeyCheck, windows [][]limiter.WindowState) {
 	for i := range windows {
 		for _, w := range windows[i] {
-			if w.Used > 0 && (k.fullest == nil || compareShares(&w, k.fullest) > 0) {
+			if w.Used > 0 && !w.IsPlaceholder() && (k.fullest == nil || compareShares(&w, k.fullest) > 0) {
 				k.fullest, k.meter = &w, checks[i].Tier.MeterName()
 			}
 		}
@@ -175,7 +177,11 @@ func compareShares(a, b *limiter.WindowState) int {
 
 // tierOf returns the tier of k, or nil if the policy has lost it since the key's last request.
 func (n *names) tierOf(k peer.LimitedKey) *limiter.Tier {
-	return cmp.Or(n.policy.Listed(k.SHA256).Tier, n.policy.ByRefWithQuota(k.TierRef, k.Quota))
+	listed := n.policy.Listed(k.SHA256)
+	if listed.Known && !n.looksUp() && !leavesTierToCall(&listed) {
+		return listed.Tier
+	}
+	return cmp.Or(n.policy.ByRefWithQuota(k.TierRef, k.Quota), listed.Tier)
 }
 
 // sumCounts sums the counts of each key over all nodes, and returns the keys with the largest first. A node that does not list

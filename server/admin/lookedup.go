@@ -83,7 +83,7 @@ func (s *service) lookedUp(ctx context.Context, n *names, of subject) subject {
 func (s *service) cachedKeys(ctx context.Context, n *names, keys []ranked) map[lookup.Hash]*cachedAnswer {
 	var q peer.Query
 	for _, k := range keys {
-		if k.SHA256 != (lookup.Hash{}) && !n.policy.Listed(k.SHA256).Known {
+		if k.SHA256 != (lookup.Hash{}) { // even a listed key's, by which a looked-up organization may be found
 			q.Hashes = append(q.Hashes, k.SHA256)
 		}
 	}
@@ -203,13 +203,18 @@ func (s *service) verifiedStanding(ctx context.Context, n *names, of *subject, r
 	return st
 }
 
+// verifiesListed reports whether checks look up the key that req names, if the policy lists it as r.
+func (n *names) verifiesListed(r *policy.Resolution, req keyRequest) bool {
+	text := req.GetKey()
+	return n.looksUp() && r.Status != policy.Revoked && req.GetTier() != policy.OrganizationTier &&
+		(text == "" || n.policy.KeyLookup().Covers(text) && keyname.IsAPIKey(text))
+}
+
 // verifiedAs returns r with the hash under which checks verify the key that req names, and false if they don't.
 func (s *service) verifiedAs(ctx context.Context, n *names, r policy.Resolution, req keyRequest) (policy.Resolution, bool) {
 	text := req.GetKey()
 	switch {
-	case !n.looksUp() || r.Status == policy.Revoked || req.GetTier() == policy.OrganizationTier:
-		return r, false
-	case text != "" && (!n.policy.KeyLookup().Covers(text) || !keyname.IsAPIKey(text)):
+	case !n.verifiesListed(&r, req):
 		return r, false
 	case r.Known || text == "":
 		return r, r.Known

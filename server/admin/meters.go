@@ -75,10 +75,12 @@ func (s *service) inspectMeters(ctx context.Context, meters []string, key limite
 // holder for the sums, which blocks; truncated is true only if that fails.
 func (s *service) fullWindows(ctx context.Context, of limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, truncated bool, err error) {
 	if truncated = len(st.State.History) >= limiter.MaxInspected; truncated {
-		for _, w := range s.Cluster.Peek(ctx, []limiter.KeyCheck{of}, timeoutFor(ctx))[0] {
+		peeked := s.Cluster.Peek(ctx, []limiter.KeyCheck{of}, timeoutFor(ctx))[0]
+		isRead := len(peeked) > 0 || len(of.Tier.Windows()) == 0
+		for _, w := range limiter.ShownStates(peeked) {
 			windows = append(windows, windowProto(w))
 		}
-		if len(windows) > 0 {
+		if isRead {
 			return windows, false, nil
 		}
 	}

@@ -34,6 +34,9 @@ func tierNotes(p *policy.Policy, tier *limiter.Tier) (notes []string) {
 	if tier != nil && slices.ContainsFunc(p.RemovedTiers(), func(t *limiter.Tier) bool { return t.Name() == tier.Name() }) {
 		notes = append(notes, fmt.Sprintf("The policy no longer has the tier %s. Its last definition applies only until the nodes restart.", tier.Name()))
 	}
+	if tier != nil && policy.CustomLimitsOf(tier) != "" {
+		notes = append(notes, fmt.Sprintf("The limits %s in your database change those of the tier %s.", policy.CustomLimitsOf(tier), tier.Name()))
+	}
 	for _, l := range account.QuotaLimits(tier) {
 		if l.Limit < l.OfTier {
 			notes = append(notes, fmt.Sprintf("The quota of %d %s in your database is below the %d of the tier %s.", l.Limit, l.Name, l.OfTier, tier.Name()))

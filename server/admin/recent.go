@@ -28,6 +28,7 @@ func (s *service) lastUseOf(ctx context.Context, n *names, id limiter.Identity) 
 			return policy.Resolution{}
 		}
 		if listed := n.policy.Listed(k.SHA256); listed.Known { // also for KEY/SCOPE, if the policy lists KEY
+			listed.Tier = n.tierOf(k)
 			return listed
 		}
 		if tier := n.policy.ByRefWithQuota(k.TierRef, k.Quota); tier != nil {

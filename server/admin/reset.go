@@ -26,14 +26,14 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 	if err != nil {
 		return nil, err
 	}
-	standing := s.keyStanding(ctx, names, of)
+	standing := s.keyStanding(ctx, names, of, whose)
 	if standing.OrganizationOnly {
 		return nil, errSharedUsage(whose, standing.Organization)
 	}
 	if of.uncounted != nil {
 		return nil, of.uncounted
 	}
-	counts := s.countsToReset(ctx, names, of, req)
+	counts := s.countsToReset(ctx, names, of, standing.Tier, req)
 	forgotten, err := s.resetCounts(ctx, of.key, counts)
 	if err != nil {
 		return nil, s.clusterError(err)
@@ -61,8 +61,8 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 	return resp, nil
 }
 
-// countsToReset returns the names for resetCounts.
-func (s *service) countsToReset(ctx context.Context, n *names, of subject, req *adminv1.ResetRequest) []string {
+// countsToReset returns the names for resetCounts. own is the key's tier, or nil.
+func (s *service) countsToReset(ctx context.Context, n *names, of subject, own *limiter.Tier, req *adminv1.ResetRequest) []string {
 	if req.GetOnly() != nil {
 		return []string{req.GetOnly().GetMeter()}
 	}
@@ -70,7 +70,7 @@ func (s *service) countsToReset(ctx context.Context, n *names, of subject, req *
 	if tier == nil && of.cached != nil {      // the application's limits may have meters of their own
 		tier = of.resolution().Tier
 	}
-	return append([]string{contract.Requests}, n.meterNames(tier, s.lastUseOf(ctx, n, of.key.ID))...)
+	return append([]string{contract.Requests}, n.meterNames(cmp.Or(tier, own), s.lastUseOf(ctx, n, of.key.ID))...)
 }
 
 func (s *service) logReset(ctx context.Context, resp *adminv1.ResetResponse) {

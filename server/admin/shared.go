@@ -27,9 +27,13 @@ func (n *names) hasCounts(of subject) bool {
 
 // keyStanding is standingOf for calls that only need to know where a key is counted. It is zero for
 // an organization, and for a key that is neither listed nor looked up.
-func (s *service) keyStanding(ctx context.Context, n *names, of subject) standing {
+func (s *service) keyStanding(ctx context.Context, n *names, of subject, req keyRequest) standing {
+	listed := n.policy.Listed(of.sha256)
+	if listed.Known && n.verifiesListed(&listed, req) {
+		return s.verifiedStanding(ctx, n, &of, listed)
+	}
 	if !of.lookedUp || of.organization != "" {
-		return standing{Resolution: n.policy.Listed(of.sha256)}
+		return standing{Resolution: listed}
 	}
 	e := s.enforcementOf(ctx, n, of)
 	if of.cached = e.shown(); of.cached == nil {

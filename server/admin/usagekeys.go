@@ -1,15 +1,18 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"slices"
 	"sync"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/keyname"
 	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
@@ -20,7 +23,7 @@ import (
 // smallestLookup is the number of keys below which a failed lookup isn't repeated with fewer.
 const smallestLookup = 10
 
-// identify sets item.of, and the tier of a listed key. A looked-up key that is given by its SHA-256
+// identify sets item.of, and the tier of a listed key that a lookup can't change. A looked-up key that is given by its SHA-256
 // gets its identity later, from findIdentities.
 func (b *usageBatch) identify(ctx context.Context, item *usageItem) (err error) {
 	n := b.names
@@ -29,19 +32,34 @@ func (b *usageBatch) identify(ctx context.Context, item *usageItem) (err error) 
 		item.of = subject{key: n.hasher.Organization(item.GetOrganization()), organization: item.GetOrganization()}
 	case item.GetKey() != "":
 		r, _ := n.policy.Resolve(item.GetKey(), "") // an error is about the tier of a key that isn't listed
-		item.of = subject{sha256: r.SHA256, name: n.policy.KeyName(r.SHA256), lookedUp: r.LookUp}
+		item.of = subject{sha256: r.SHA256, name: n.policy.KeyName(r.SHA256)}
+		item.of.lookedUp = r.LookUp && !keyname.IsItem(item.GetKey()) && !n.policy.AcceptsAnyKey(item.GetTier())
 		item.of.key, err = b.keyOf(item.GetKey(), "")
 	case isWhole && n.policy.Listed(hash).Known:
-		item.of, err = b.listedKey(ctx, hash)
+		item.of = b.listedKey(ctx, hash)
 	case isWhole && n.looksUp():
 		item.of = subject{sha256: hash, lookedUp: true}
 	default:
-		item.of, err = b.subjectOf(ctx, n, item)
+		item.of, err = b.findSubject(ctx, n, item)
 	}
 	if listed := n.policy.Listed(item.of.sha256); err == nil && listed.Known {
-		return item.useKeyPlan(listed, adminv1.TierSource_TIER_SOURCE_POLICY)
+		return b.planListedKey(ctx, item, listed)
 	}
-	return err
+	return cmp.Or(err, item.of.uncounted)
+}
+
+// planListedKey gives a listed key its tier, or leaves that to planLookedUpKeys.
+func (b *usageBatch) planListedKey(ctx context.Context, item *usageItem, listed policy.Resolution) error {
+	listed, err := b.names.withTierOfCall(listed, item.GetTier(), b.lastUseOf(ctx, b.names, item.of.key.ID))
+	if err != nil {
+		return resolveError(err)
+	}
+	entry := listed.Entry
+	if settled := entry.SharesPlan() || entry.Tier != nil && entry.RenewsOn != 0; !settled && b.names.verifiesListed(&listed, item) {
+		item.of.lookedUp, item.of.own = true, new(account.OfKey(&listed))
+		return nil
+	}
+	return cmp.Or(item.useKeyPlan(listed, adminv1.TierSource_TIER_SOURCE_POLICY), item.of.uncounted)
 }
 
 func wholeHash(text string) (hash lookup.Hash, ok bool) {
@@ -54,16 +72,17 @@ func wholeHash(text string) (hash lookup.Hash, ok bool) {
 }
 
 // listedKey is byHash for a key that the policy lists, without a search of the policy and the caches.
-func (b *usageBatch) listedKey(ctx context.Context, hash lookup.Hash) (subject, error) {
+func (b *usageBatch) listedKey(ctx context.Context, hash lookup.Hash) subject {
 	of := b.names.of(limiter.Key{}, hash)
 	if b.names.hasCounts(of) {
-		return of, nil
+		return of
 	}
 	found, unanswered := b.find(ctx, b.names, peer.Query{Prefix: of.digits()})
 	for _, known := range found {
-		return known, nil
+		return known
 	}
-	return of, errNoIdentity(unanswered)
+	of.uncounted = errNoIdentity(unanswered)
+	return of
 }
 
 // errNoIdentity returns the error for a key of which only the SHA-256 is known.
@@ -117,6 +136,8 @@ func (b *usageBatch) lookUp(ctx context.Context, items []*usageItem) error {
 	}
 	for i, item := range items {
 		switch r := reports[i]; {
+		case item.of.own != nil:
+			item.err = item.completeEntry(r.Answer)
 		case r.Invalid != nil:
 			item.err = subjectField(item).Invalid("your application's entry for this key is invalid: " + r.Invalid.Error())
 		case r.Status == policy.Unknown:
@@ -127,6 +148,16 @@ func (b *usageBatch) lookUp(ctx context.Context, items []*usageItem) error {
 		}
 	}
 	return nil
+}
+
+// completeEntry gives a listed key the plan that results from its entry and the application's answer.
+func (item *usageItem) completeEntry(answer lookup.Answer) error {
+	item.of.cached = &cachedAnswer{Answer: answer}
+	r, source := item.of.resolution(), adminv1.TierSource_TIER_SOURCE_LOOKUP
+	if r.Entry.Tier != nil || answer.Tier == nil {
+		source = adminv1.TierSource_TIER_SOURCE_POLICY
+	}
+	return cmp.Or(item.useKeyPlan(r, source), item.of.uncounted)
 }
 
 const otherSubjects = "Check that you gave an API key as the key, a key's SHA-256 as the hash, and an organization's ID as the organization"

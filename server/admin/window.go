@@ -26,7 +26,7 @@ func windowProto(w limiter.WindowState) *adminv1.Window {
 var errWindowsUnread = errors.New("the windows can't be read. Either no node can make decisions for them right now, " +
 	"or the nodes' policies differ. Run sluice status to see the cause")
 
-// windowsOf returns the windows of a key or a meter. st is what Inspect returned for it, and check.Tier
+// windowsOf returns the windows of a key or a meter, without placeholders that have room. st is what Inspect returned for it, and check.Tier
 // must not be nil. Only sliding windows are worked out from the history. For the others it asks the
 // holder as a decision would, which blocks.
 func (s *service) windowsOf(ctx context.Context, check limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, err error) {
@@ -36,14 +36,18 @@ func (s *service) windowsOf(ctx context.Context, check limiter.KeyCheck, st peer
 	}
 	for _, w := range check.Tier.Windows() {
 		if !w.IsCalendar() && check.Tier.Kind().IsSliding() {
-			windows = append(windows, windowUsage(w, st))
+			if usage := windowUsage(w, st); !w.IsPlaceholder() || usage.GetRemaining() == 0 {
+				windows = append(windows, usage)
+			}
 			continue
 		}
 		i := slices.IndexFunc(peeked, func(state limiter.WindowState) bool { return state.Window == w })
 		if i < 0 {
 			return nil, errWindowsUnread
 		}
-		windows = append(windows, windowProto(peeked[i]))
+		if !w.IsPlaceholder() || peeked[i].Remaining == 0 {
+			windows = append(windows, windowProto(peeked[i]))
+		}
 	}
 	return windows, nil
 }

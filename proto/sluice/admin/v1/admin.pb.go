@@ -1359,8 +1359,8 @@ type InspectResponse struct {
 	// The exactness that a decision for this key and tier would have. It is `EXACTNESS_UNSPECIFIED`
 	// if no decision can be made at the moment.
 	Exactness Exactness `protobuf:"varint,6,opt,name=exactness,proto3,enum=sluice.admin.v1.Exactness" json:"exactness,omitempty"`
-	// The usage of the tier's one to four windows, in the tier's order. The list is empty if there is
-	// no tier.
+	// The usage of the tier's windows, in the tier's order. The list is empty if there is no tier, or
+	// if the tier doesn't limit requests.
 	Windows []*Window `protobuf:"bytes,7,rep,name=windows,proto3" json:"windows,omitempty"`
 	// When the key's units were counted, oldest first. The list has at most the newest 1,000 entries.
 	// It doesn't include units that now count only in calendar windows.
@@ -1370,7 +1370,8 @@ type InspectResponse struct {
 	HorizonMs uint32 `protobuf:"varint,9,opt,name=horizon_ms,json=horizonMs,proto3" json:"horizon_ms,omitempty"`
 	// The key's active leases, including reservations, oldest first.
 	Leases []*Lease `protobuf:"bytes,10,rep,name=leases,proto3" json:"leases,omitempty"`
-	// How many concurrent runs the tier allows. It is 0 if there is no tier.
+	// How many concurrent runs the tier allows. It is 0 if there is no tier, if the tier allows none,
+	// or if `unlimited_runs` is set.
 	Concurrent uint32 `protobuf:"varint,11,opt,name=concurrent,proto3" json:"concurrent,omitempty"`
 	// How many released leases the node still remembers. It keeps each one until the lease would have
 	// expired, so that a delayed message can't bring the lease back.
@@ -1385,7 +1386,7 @@ type InspectResponse struct {
 	TierAssumed bool `protobuf:"varint,14,opt,name=tier_assumed,json=tierAssumed,proto3" json:"tier_assumed,omitempty"`
 	// Whether the tier is a dry run, whose limits deny nothing.
 	Shadow bool `protobuf:"varint,15,opt,name=shadow,proto3" json:"shadow,omitempty"`
-	// Whether the policy gives this key its own limits, which replace those of its tier.
+	// Whether the policy gives this key its own limits, which change those of its tier.
 	OwnLimits bool `protobuf:"varint,16,opt,name=own_limits,json=ownLimits,proto3" json:"own_limits,omitempty"`
 	// The name that the policy or your application gives the key or organization, if any.
 	Name string `protobuf:"bytes,17,opt,name=name,proto3" json:"name,omitempty"`
@@ -1463,8 +1464,17 @@ type InspectResponse struct {
 	// Up to 10 of the customer's counts that denied requests in the last one to two minutes, with the
 	// most denials first. The list is empty unless the request has `with_recent_denials`.
 	RecentDenials []*RecentDenials `protobuf:"bytes,41,rep,name=recent_denials,json=recentDenials,proto3" json:"recent_denials,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Whether the tier allows any number of concurrent runs.
+	UnlimitedRuns bool `protobuf:"varint,42,opt,name=unlimited_runs,json=unlimitedRuns,proto3" json:"unlimited_runs,omitempty"`
+	// The meters for which the tier has `none`, sorted by name. A request that uses one is denied.
+	ExcludedMeters []string `protobuf:"bytes,43,rep,name=excluded_meters,json=excludedMeters,proto3" json:"excluded_meters,omitempty"`
+	// The customer's billing day, from 1 to 31, or 0 if none is set or known. Unlike `renews_on`, it is
+	// also set if the tier has no monthly quota, because quotas in a gateway's `also` follow it too.
+	BillingDay uint32 `protobuf:"varint,44,opt,name=billing_day,json=billingDay,proto3" json:"billing_day,omitempty"`
+	// The billing day of the organization in `member_of`, like `billing_day`.
+	MemberOfBillingDay uint32 `protobuf:"varint,45,opt,name=member_of_billing_day,json=memberOfBillingDay,proto3" json:"member_of_billing_day,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *InspectResponse) Reset() {
@@ -1784,6 +1794,34 @@ func (x *InspectResponse) GetRecentDenials() []*RecentDenials {
 	return nil
 }
 
+func (x *InspectResponse) GetUnlimitedRuns() bool {
+	if x != nil {
+		return x.UnlimitedRuns
+	}
+	return false
+}
+
+func (x *InspectResponse) GetExcludedMeters() []string {
+	if x != nil {
+		return x.ExcludedMeters
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetBillingDay() uint32 {
+	if x != nil {
+		return x.BillingDay
+	}
+	return 0
+}
+
+func (x *InspectResponse) GetMemberOfBillingDay() uint32 {
+	if x != nil {
+		return x.MemberOfBillingDay
+	}
+	return 0
+}
+
 // What your application returns for a key or an organization in a key lookup.
 type DatabaseEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1909,7 +1947,7 @@ type Meter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The meter's name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The meter's windows, in the tier's order. The list is empty if the tier doesn't have the meter.
+	// The meter's windows, in the tier's order. The list is empty if the tier doesn't limit the meter.
 	Windows []*Window `protobuf:"bytes,2,rep,name=windows,proto3" json:"windows,omitempty"`
 	// How many units are reserved by active leases that haven't reported their actual cost yet. The
 	// windows count these units as used.
@@ -3269,7 +3307,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x11organization_tier\x18\x05 \x01(\tR\x10organizationTier\x12\x1b\n" +
 	"\trenews_on\x18\x06 \x01(\rR\brenewsOn\x12.\n" +
 	"\x13with_recent_denials\x18\a \x01(\bR\x11withRecentDenials\x120\n" +
-	"\x14allow_unknown_counts\x18\b \x01(\bR\x12allowUnknownCounts\"\x92\x0e\n" +
+	"\x14allow_unknown_counts\x18\b \x01(\bR\x12allowUnknownCounts\"\xb6\x0f\n" +
 	"\x0fInspectResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x122\n" +
@@ -3319,7 +3357,12 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x05quota\x18& \x03(\v2+.sluice.admin.v1.InspectResponse.QuotaEntryR\x05quota\x12%\n" +
 	"\x0ecounts_unknown\x18' \x01(\bR\rcountsUnknown\x12)\n" +
 	"\x10windows_complete\x18( \x01(\bR\x0fwindowsComplete\x12E\n" +
-	"\x0erecent_denials\x18) \x03(\v2\x1e.sluice.admin.v1.RecentDenialsR\rrecentDenials\x1a8\n" +
+	"\x0erecent_denials\x18) \x03(\v2\x1e.sluice.admin.v1.RecentDenialsR\rrecentDenials\x12%\n" +
+	"\x0eunlimited_runs\x18* \x01(\bR\runlimitedRuns\x12'\n" +
+	"\x0fexcluded_meters\x18+ \x03(\tR\x0eexcludedMeters\x12\x1f\n" +
+	"\vbilling_day\x18, \x01(\rR\n" +
+	"billingDay\x121\n" +
+	"\x15member_of_billing_day\x18- \x01(\rR\x12memberOfBillingDay\x1a8\n" +
 	"\n" +
 	"QuotaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

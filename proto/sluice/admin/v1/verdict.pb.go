@@ -116,6 +116,9 @@ const (
 	CauseKind_CAUSE_KIND_TOKEN_BUCKET CauseKind = 10
 	// A window that is fixed to the clock.
 	CauseKind_CAUSE_KIND_FIXED_WINDOW CauseKind = 11
+	// The tier has `none` for a meter. Only requests that use the meter are denied, so this cause
+	// doesn't affect the outcome.
+	CauseKind_CAUSE_KIND_NOT_IN_PLAN CauseKind = 12
 )
 
 // Enum value maps for CauseKind.
@@ -133,6 +136,7 @@ var (
 		9:  "CAUSE_KIND_LOOKUP_FAILS",
 		10: "CAUSE_KIND_TOKEN_BUCKET",
 		11: "CAUSE_KIND_FIXED_WINDOW",
+		12: "CAUSE_KIND_NOT_IN_PLAN",
 	}
 	CauseKind_value = map[string]int32{
 		"CAUSE_KIND_UNSPECIFIED":   0,
@@ -147,6 +151,7 @@ var (
 		"CAUSE_KIND_LOOKUP_FAILS":  9,
 		"CAUSE_KIND_TOKEN_BUCKET":  10,
 		"CAUSE_KIND_FIXED_WINDOW":  11,
+		"CAUSE_KIND_NOT_IN_PLAN":   12,
 	}
 )
 
@@ -705,7 +710,7 @@ const file_sluice_admin_v1_verdict_proto_rawDesc = "" +
 	"\x0fOUTCOME_ALLOWED\x10\x01\x12\x19\n" +
 	"\x15OUTCOME_PARTLY_DENIED\x10\x02\x12\x12\n" +
 	"\x0eOUTCOME_DENIED\x10\x03\x12\x13\n" +
-	"\x0fOUTCOME_UNKNOWN\x10\x04*\xd1\x02\n" +
+	"\x0fOUTCOME_UNKNOWN\x10\x04*\xed\x02\n" +
 	"\tCauseKind\x12\x1a\n" +
 	"\x16CAUSE_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CAUSE_KIND_WINDOW\x10\x01\x12\x1a\n" +
@@ -719,7 +724,8 @@ const file_sluice_admin_v1_verdict_proto_rawDesc = "" +
 	"\x17CAUSE_KIND_LOOKUP_FAILS\x10\t\x12\x1b\n" +
 	"\x17CAUSE_KIND_TOKEN_BUCKET\x10\n" +
 	"\x12\x1b\n" +
-	"\x17CAUSE_KIND_FIXED_WINDOW\x10\v*v\n" +
+	"\x17CAUSE_KIND_FIXED_WINDOW\x10\v\x12\x1a\n" +
+	"\x16CAUSE_KIND_NOT_IN_PLAN\x10\f*v\n" +
 	"\x05Owner\x12\x15\n" +
 	"\x11OWNER_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tOWNER_KEY\x10\x01\x12\x16\n" +

@@ -71,7 +71,8 @@ func (f *Facts) statusCause() *adminv1.Cause {
 	return c
 }
 
-// limitsInTheWay returns the limits of c that are reached, and the meters that are nearly empty.
+// limitsInTheWay returns the limits of c that are reached, the meters that are nearly empty, and what its
+// tier doesn't include.
 func (f *Facts) limitsInTheWay(c count) (causes []*adminv1.Cause) {
 	for _, w := range c.GetWindows() {
 		if w.GetRemaining() == 0 {
@@ -92,10 +93,14 @@ func (f *Facts) limitsInTheWay(c count) (causes []*adminv1.Cause) {
 		}
 	}
 	switch slots := c.GetConcurrent(); {
+	case c.GetUnlimitedRuns():
 	case slots > 0 && runs >= uint64(slots):
 		causes = append(causes, &adminv1.Cause{Kind: adminv1.CauseKind_CAUSE_KIND_SLOTS_FULL, HttpStatus: http.StatusTooManyRequests, Limit: slots, Used: runs})
 	case slots == 0 && len(causes) == 0 && f.deniedRecently(c.owner): // without a denial, the customer may never start runs
 		causes = append(causes, &adminv1.Cause{Kind: adminv1.CauseKind_CAUSE_KIND_NO_SLOTS, HttpStatus: http.StatusForbidden})
+	}
+	for _, meter := range c.GetExcludedMeters() {
+		causes = append(causes, &adminv1.Cause{Kind: adminv1.CauseKind_CAUSE_KIND_NOT_IN_PLAN, HttpStatus: http.StatusForbidden, Meter: meter})
 	}
 	return causes
 }

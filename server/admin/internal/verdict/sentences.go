@@ -109,6 +109,8 @@ func (f *Facts) reason(c *adminv1.Cause) string {
 		return fmt.Sprintf("%s is using %d of its %d concurrency slots. A slot becomes free when a run ends or times out", owner, c.GetUsed(), c.GetLimit())
 	case adminv1.CauseKind_CAUSE_KIND_NO_SLOTS:
 		return "the tier of " + owner + " has no concurrency slots"
+	case adminv1.CauseKind_CAUSE_KIND_NOT_IN_PLAN:
+		return "the tier of " + owner + " doesn't include it"
 	case adminv1.CauseKind_CAUSE_KIND_SUSPENDED:
 		return owner + " is suspended"
 	case adminv1.CauseKind_CAUSE_KIND_REVOKED:
@@ -193,7 +195,7 @@ func requests(n uint64) string {
 // the meter of its on_denial in every request, and nodes don't know which meter that is.
 func otherRequests(causes []*adminv1.Cause) string {
 	for _, c := range causes {
-		if c.GetMeter() != "" && !c.GetShadow() {
+		if c.GetMeter() != "" && !c.GetShadow() && !isMissingFeature(c) {
 			return "Other requests would pass now, unless on_denial uses that meter. In that case, this is a lockout, which blocks all requests."
 		}
 	}

@@ -53,7 +53,11 @@ func outcomeOf(causes []*adminv1.Cause, hasGap bool) adminv1.Outcome {
 
 // isReached reports whether c has no room at all, as opposed to little room or a missing feature.
 func isReached(c *adminv1.Cause) bool {
-	return c.GetRemaining() == 0 && c.GetKind() != adminv1.CauseKind_CAUSE_KIND_NO_SLOTS
+	return c.GetRemaining() == 0 && !isMissingFeature(c)
+}
+
+func isMissingFeature(c *adminv1.Cause) bool {
+	return c.GetKind() == adminv1.CauseKind_CAUSE_KIND_NO_SLOTS || c.GetKind() == adminv1.CauseKind_CAUSE_KIND_NOT_IN_PLAN
 }
 
 func denies(c *adminv1.Cause) bool { return isReached(c) && !c.GetShadow() }
