@@ -179,7 +179,7 @@ func TestInvalidUpstreamFields(t *testing.T) {
 		"upstream_proxy: ['http://me:hush@proxy']":             "upstream_proxy: must be",
 		"{upstream_proxy:http://me:hush@proxy}":                "unknown field",
 		"routes: [{pattern: /, max_answer_reservation: 5}]":    "max_answer_reservation: has no effect without usage",
-		"routes: [{pattern: /, max_answer_reservation: 0}]":    "max_answer_reservation: must be a whole number from 1 to 1000000000",
+		"routes: [{pattern: /, max_answer_reservation: 0}]":    "max_answer_reservation: must be from 1 to 1000000000",
 	} {
 		if _, err := loadWithKey(t, config, "hush-0123456789abcdef"); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%s: %v", config, err)

@@ -92,6 +92,9 @@ func (c *addressCounter) decide(key string, cost limiter.Cost, now time.Time) cl
 		Reset: d.Reset, RetryAfter: d.RetryAfter, ResetAt: d.ResetTime(),
 		Reason: client.Reason(d.Reason), Exactness: client.Exactness(d.Exactness),
 	}
+	if c.tier.ShownLimit() == 0 && d.Allowed {
+		out.Limit, out.Remaining, out.Reset = 0, 0, 0
+	}
 	if why != limiter.ReasonNone {
 		out.WouldDeny = &client.WouldDeny{Reason: client.Reason(why), Subject: client.KeySubject}
 	}

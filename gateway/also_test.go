@@ -12,7 +12,7 @@ import (
 var itemPolicy = `
 tiers:
   free: {windows: [{limit: 50, per: 1h}], concurrent: 5, meters: {search: [{limit: 50, per: 1h}]}}
-  pro:  {windows: [{limit: 99, per: 1h}], concurrent: 5}
+  pro:  {windows: [{limit: 99, per: 1h}], concurrent: 5, meters: {search: unlimited}}
   item: {any_key: true, windows: [{limit: 2, per: 1h}]}
   daily: {any_key: true, windows: [{limit: 1, per: calendar_day}]}
   trial: {any_key: true, windows: [{limit: 1, per: 1h}], shadow: true}
@@ -172,7 +172,7 @@ func TestDryRunOfAnItem(t *testing.T) {
 func TestNodesThatRejectItemsDoNotBlameTheClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := itemFiles(t, "/", "public: true, also: [{tier: item, by: [key]}]")
-		s.node = mustParse(t, strings.ReplaceAll(itemPolicy, "any_key: true, ", ""))
+		s.node = mustParse(t, strings.ReplaceAll(itemPolicy, "any_key: true, ", "concurrent: none, meters: {search: unlimited}, "))
 		r := newRig(t, s)
 		r.wantStatus(t, http.StatusInternalServerError, "/", free)
 		r.wantStatus(t, http.StatusInternalServerError, "/", "")

@@ -44,7 +44,7 @@ type inquiry struct {
 }
 
 // decide returns the verdict about the request. The gateway itself decides about wrong keys, keys that
-// their lookup rejects, blocked addresses, unlimited routes and preflights.
+// their lookup rejects, blocked addresses, what a plan doesn't include, unlimited routes and preflights.
 func (q *inquiry) decide() admit.Verdict {
 	req, c, rules := q.limiterRequest(), &q.caller, q.in.rules
 	switch denial := c.lookupDenial(); {
@@ -55,6 +55,8 @@ func (q *inquiry) decide() admit.Verdict {
 		return deny(&req, client.Reason(c.Refusal()))
 	case c.judgedByAddress:
 		return deny(&req, client.KeySuspended)
+	case q.exclusion != nil:
+		return q.exclusion.verdict(&req)
 	case q.needsNodesStatus():
 		return q.askForStatus(&req)
 	case q.unlimited(rules), q.hasWrongKey(), q.awaitsChallenge(), q.preflight && rules.preflights == nil:
@@ -161,7 +163,7 @@ func addItem(req *admit.Request, item *route.Limit) {
 	if req.Cost == 0 { // the route counts only in meters, but the item's windows must still count the request
 		check.Cost = client.Cost(1)
 	}
-	if item.Tier.Concurrent() == 0 {
+	if item.Tier.Concurrent() == 0 || item.Tier.UnlimitedRuns() {
 		req.WithoutSlot = append(req.WithoutSlot, len(req.Also))
 	}
 	req.Also = append(req.Also, check)

@@ -15,11 +15,15 @@ func (c *caller) maxBody() int64 {
 	if c.standIn {
 		return c.nodesMaxBody
 	}
-	most := c.Tier.MaxBody()
-	if c.visitorsMaxBody > 0 && (most == 0 || most > c.visitorsMaxBody) {
-		return c.visitorsMaxBody
+	return c.planMaxBody
+}
+
+// findMaxBody notes the max_body of the caller's plan, or that of a visitor's address if it is smaller.
+func (c *caller) findMaxBody(r *rules) {
+	c.planMaxBody = c.MaxBody(r.Policy)
+	if most := r.anonymous.Local.MaxBody(); c.Visitor && most > 0 && (c.planMaxBody == 0 || c.planMaxBody > most) {
+		c.planMaxBody = most
 	}
-	return most
 }
 
 // bodyRejection returns an error if a body of at least this size is too large. A body whose size isn't

@@ -46,11 +46,11 @@ func TestEachMonthAdmitsItsLimitAndTheLogAddsUp(t *testing.T) {
 	shorttest.Skip(t)
 	p := mustParse(t, fmt.Sprintf(`
 tiers:
-  requests: {windows: [{limit: %d, per: calendar_month}], concurrent: 50, meters: {credits: [{limit: 1000000, per: calendar_month}]}}
-  credits: {windows: [{limit: 1000000, per: calendar_month}], concurrent: 50, meters: {credits: [{limit: %d, per: calendar_month}]}}
-  enough: {windows: [{limit: 1000000, per: calendar_month}], concurrent: 50, meters: {credits: [{limit: 1000000000, per: calendar_month}]}}
-  free: {windows: [{limit: 1}], meters: {tokens: [{limit: 1}], search: [{limit: 1}]}}
-  pro: {windows: [{limit: 1}]}
+  requests: {windows: [{limit: %d, per: calendar_month}], concurrent: 50, meters: {credits: [{limit: 1000000, per: calendar_month}], search: unlimited, tokens: unlimited}}
+  credits: {windows: [{limit: 1000000, per: calendar_month}], concurrent: 50, meters: {credits: [{limit: %d, per: calendar_month}], search: unlimited, tokens: unlimited}}
+  enough: {windows: [{limit: 1000000, per: calendar_month}], concurrent: 50, meters: {credits: [{limit: 1000000000, per: calendar_month}], search: unlimited, tokens: unlimited}}
+  free: {windows: [{limit: 1}], meters: {tokens: [{limit: 1}], search: [{limit: 1}], credits: unlimited}, concurrent: none}
+  pro: {windows: [{limit: 1}], concurrent: none, meters: {credits: unlimited, search: unlimited, tokens: unlimited}}
 default_tier: free
 keys: [{sha256: %s, tier: requests, name: requests}, {sha256: %s, tier: credits, name: credits}, {sha256: %s, tier: enough, name: enough}]
 `, monthlyRequests, monthlyCredits, policy.HashKey("sk_live_requests"), policy.HashKey("sk_live_credits"), policy.HashKey("sk_live_enough")))

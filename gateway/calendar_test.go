@@ -27,11 +27,11 @@ func calendarRig(t *testing.T, upstream http.HandlerFunc, change func(*config.Co
 	app, network := new(lookuptest.App), newMemoryNetwork(t)
 	p := mustParse(t, `
 tiers:
-  `+longTier+`: {windows: [{limit: 2, per: 1s}, {limit: 2, per: calendar_month}]}
+  `+longTier+`: {windows: [{limit: 2, per: 1s}, {limit: 2, per: calendar_month}], concurrent: none, meters: {tokens: unlimited}}
   pro: {windows: [{limit: 100, per: calendar_day}], concurrent: 9, meters: {tokens: [{limit: 1000, per: calendar_month}]}}
-  team: {windows: [{limit: 3, per: calendar_month}]}
-  sliding: {windows: [{limit: 1, per: 30d}]}
-  anonymous: {windows: [{limit: 1, per: calendar_day}]}
+  team: {windows: [{limit: 3, per: calendar_month}], concurrent: none, meters: {tokens: unlimited}}
+  sliding: {windows: [{limit: 1, per: 30d}], concurrent: none, meters: {tokens: unlimited}}
+  anonymous: {windows: [{limit: 1, per: calendar_day}], concurrent: none, meters: {tokens: unlimited}}
 key_lookup: {url: "`+app.Serve(t, listen(t, network))+`", ttl: 1s}
 `)
 	return newRig(t, setup{

@@ -27,7 +27,7 @@ type caller struct {
 	countedHere  bool  // it is an address that the nodes can't count
 
 	hidesKey        bool  // it is an address, but the upstream might read a key: see findHiddenKey
-	visitorsMaxBody int64 // the max_body of a visitor's address; 0: none
+	planMaxBody     int64 // see findMaxBody
 	judgedByAddress bool  // the verdict is about its address's status or wrong keys, not about its own count
 }
 
@@ -48,8 +48,8 @@ func (r *rules) callerOf(in *request) caller {
 	c.Key, c.Anonymous, c.TierName = in.addressKey(), true, r.addressTierName()
 	c.Tier, c.Status = r.anonymous.Local, policy.Active
 	// The policy requires no address to be known, but may block one.
-	if res, _ := p.Resolve(c.Key, ""); res.Known { // a listed key causes no error
-		c.Status = res.Status
+	if res := route.AddressEntry(p, c.Key, c.Tier); res.Known {
+		c.Status, c.ListedTier = res.Status, res.Tier
 	} else {
 		c.countedHere = r.anonymous.Named == ""
 	}
@@ -69,7 +69,7 @@ func (c *caller) restrictUnknownKey(r *rules, rule *route.Rule) {
 	case c.IsUnverified() && (r.UpstreamKey != "" || rule.Public && !r.nodesCountAddresses):
 		c.endFallback() // it may be a customer's, so it is told to retry
 	case rule.Public && r.hasCustomers:
-		c.Visitor, c.visitorsMaxBody = true, r.anonymous.Local.MaxBody()
+		c.Visitor = true
 	case !rule.Public && r.UpstreamKey != "":
 		c.Plan = account.Plan{}
 	}

@@ -54,7 +54,7 @@ func TestCostAboveTheLimitOfATierIsWarnedOf(t *testing.T) {
 		"as much as the limit":        {"", route.Rule{Cost: 10}, ""},
 		"tiers that may not use it":   {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", route.Rule{Cost: 11, Tiers: []string{"pro"}}, ""},
 		"a tier that only calls name": {"require_known_keys: true", route.Rule{Cost: 700}, ""},
-		"tiers of keys":               {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", route.Rule{Cost: 70}, "free, pro"},
+		"tiers of keys":               {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", route.Rule{Cost: 70}, "free allows 10 requests where one request takes 70, and the tier pro"},
 		"addresses":                   {"require_known_keys: true", route.Rule{Cost: 70, Public: true}, "pro"},
 		"addresses, with a key":       {"require_known_keys: true", route.Rule{Cost: 70}, ""},
 	} {
@@ -157,8 +157,8 @@ tiers:
 default_tier: free
 organizations: {acme: {tier: company}}
 keys:
-  - {sha256: %s, organization: acme}
-  - {sha256: %s, organization: acme}
+  - {sha256: %s, tier: free, organization: acme}
+  - {sha256: %s, tier: free, organization: acme}
 `, policy.HashKey(first), policy.HashKey(second))))
 		if err != nil {
 			t.Fatal(err)

@@ -59,17 +59,20 @@ func (m *match) describeDenier(r *rules, d admit.Denier, item *route.Limit) *den
 		Reason: d.Reason.String(), Subject: m.caller.subjectName(d.Subject), Meter: d.Unit,
 		RetryAfter: int64((d.Window.RetryAfter + time.Second - 1) / time.Second),
 	}
+	if m.exclusion != nil {
+		out.Meter = m.exclusion.meter
+	}
 	tier := m.limitingTier(r, d.Subject)
 	switch {
 	case item == nil:
 	case keyname.IsAddress(item.Key):
 		out.Subject, tier = "address", item.Tier
 	default:
-		out.Subject, out.Tier, tier = subjectAlso, item.TierName, item.Tier
+		out.Subject, out.Tier, tier = subjectAlso, item.Tier.Name(), item.Tier
 	}
 	window := limiter.Window{Limit: d.Window.Limit, Per: policyPeriod(d.Window)}
 	kind := limiter.Kind{Refill: limiter.Rate(d.Window.Refill), Fixed: d.Window.Fixed}
-	if window.Per == 0 && d.Unit != "" {
+	if window.Per == 0 && d.Unit != "" && d.Reason != client.NotInPlan {
 		window, kind = completeWindow(d, tier)
 	}
 	switch {
@@ -128,7 +131,7 @@ func (m *match) limitingTier(r *rules, subject client.Subject) *limiter.Tier {
 	case subject == client.OrganizationSubject && c.Shared.Tier != nil:
 		return c.Shared.Tier
 	}
-	return c.Tier
+	return c.Own().Tier
 }
 
 // subjectName returns whose limit or status it was. subject is NoSubject unless the nodes have named one.

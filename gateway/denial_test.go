@@ -51,9 +51,10 @@ func TestTheAccessLogNamesTheLimit(t *testing.T) {
 				if c.organization != "" {
 					organization = ", organization: acme"
 				}
-				p := mustParse(t, fmt.Sprintf("tiers: {own: {%s, shadow: %t}, team: {%s, shadow: %[2]t}, anonymous: {windows: [{limit: 1}]}}\n"+
+				p := mustParse(t, fmt.Sprintf("tiers: {own: {%s, shadow: %t}, team: {%s, shadow: %[2]t}, anonymous: {any_key: true, windows: [{limit: 1}]}}\n"+
 					"default_tier: anonymous\norganizations: {acme: {tier: team}}\nkeys: [{sha256: %[4]q, tier: own%[5]s}]",
-					c.key, shadow, cmp.Or(c.organization, roomy), policy.HashKey(pro), organization))
+					wholePlan(c.key, "search", "tokens"), shadow, wholePlan(cmp.Or(c.organization, roomy), "search", "tokens"),
+					policy.HashKey(pro), organization))
 				r := newRig(t, setup{upstream: replying(http.StatusAccepted, "{}"), config: func(cfg *config.Config) {
 					cfg.Policy, cfg.Routes = p, []route.Rule{
 						{Pattern: "/search", Meters: map[string]uint32{"search": 2}}, {Pattern: "/costly", Cost: 5}, {Pattern: "/run", Run: true},

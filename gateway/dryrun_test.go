@@ -31,7 +31,7 @@ func (l *reservingLimiter) AcquireAll(ctx context.Context, runs ...client.Acquir
 func TestADryRunOfTokensLogsWhatEnforcementDenies(t *testing.T) {
 	const file = `
 tiers:
-  anonymous: {windows: [{limit: 100}]}
+  anonymous: {windows: [{limit: 100}], meters: {tokens: unlimited}}
   own: {windows: [{limit: 100}], meters: {tokens: [{limit: 1000}]}, shadow: %t}
   company: {windows: [{limit: 100}], meters: {tokens: [{limit: 300}]}, shadow: %t}
 default_tier: anonymous

@@ -74,8 +74,7 @@ func wantRetryAfter(t *testing.T, res result, want int64) {
 
 // newEarlyRetryRig returns a rig with one tier. Unless it is fast, the upstream takes 5 s to respond.
 func newEarlyRetryRig(t *testing.T, tier string, fast bool) *rig {
-	p, err := policy.Parse([]byte("{tiers: {only: {concurrent: 9, " + tier + "}, other: " +
-		"{windows: [{limit: 1}], meters: {tokens: [{limit: 1}], exports: [{limit: 1}]}}}, default_tier: only}"))
+	p, err := policy.Parse([]byte("tiers: {only: {" + wholePlan("concurrent: 9, "+tier, "tokens", "exports") + "}}"))
 	if err != nil {
 		t.Fatal(err)
 	}

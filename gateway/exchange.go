@@ -59,13 +59,14 @@ func (x *exchange) serve(identify func(*request) match) {
 // inspect lets the route's inspector read the request's body, which may take up to the sync ceiling.
 func (x *exchange) inspect() {
 	m := &x.match
-	if m.rejection != nil || m.preflight {
+	if m.rejection != nil || m.exclusion != nil || m.preflight {
 		return
 	}
 	// The inspector is stored before it reads, so that end frees its memory even after a panic.
 	if m.inspector, m.rejection = inspectorOf(&x.in, m); m.inspector != nil {
 		m.reading = m.inspector.read(&x.out.conn)
 		m.rejection = m.reading.rejection
+		m.exclusion = m.findExclusion(m.inspector.uses)
 	}
 }
 

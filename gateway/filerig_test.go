@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/overten/sluice/customer/policy"
@@ -40,6 +41,22 @@ func files(t *testing.T, policyText, gatewayText string) setup {
 // listing returns an entry of the policy's keys.
 func listing(key, fields string) string {
 	return "  - {sha256: " + policy.HashKey(key) + ", " + fields + "}\n"
+}
+
+// wholePlan returns the fields of a tier with unlimited for concurrent and each of the meters that they leave out.
+func wholePlan(fields string, meters ...string) string {
+	if !strings.Contains(fields, "concurrent:") {
+		fields += ", concurrent: unlimited"
+	}
+	if !strings.Contains(fields, "meters:") {
+		fields += ", meters: {}"
+	}
+	for _, name := range meters {
+		if !strings.Contains(fields, name+":") {
+			fields = strings.Replace(fields, "meters: {", "meters: {"+name+": unlimited, ", 1)
+		}
+	}
+	return fields
 }
 
 // recording makes the upstream of s keep its latest request.

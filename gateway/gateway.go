@@ -124,7 +124,7 @@ func (g *Gateway) setRules(r *rules) {
 
 // warnOfMistakes logs a warning for each of c.Mistakes.
 func (g *Gateway) warnOfMistakes(c *config.Config) {
-	for _, m := range c.Mistakes() {
+	for _, m := range append(c.Unusable(), c.Mistakes()...) {
 		g.log.Warn(m.Text, m.Details...)
 	}
 }

@@ -18,6 +18,8 @@ import (
 type inspector interface {
 	// read reads as much of the request's body as it needs. conn is the client's writer.
 	read(conn *response) reading
+	// uses reports whether the body that it has read makes the request take from a meter.
+	uses(meter string) bool
 	// reserve returns req with the estimated usage added.
 	reserve(req admit.Request) admit.Request
 	// checkReservation returns an error if req must not pass even while the gateway fails open.

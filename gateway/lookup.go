@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -8,6 +9,7 @@ import (
 	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter"
 )
 
 // The gateway looks up keys itself, because it needs a key's tier before it calls a node: for the
@@ -47,8 +49,9 @@ func (c *caller) fetchPlan(in *request) {
 	c.lookedUpName = answer.Name
 }
 
-// verifyListed gives a listed key the status that the application has for it, and the quota and the
-// status that are cached for its organization. It blocks only as [lookup.Cache.Verify] says, for
+// verifyListed gives a listed key the status that the application has for it and whatever its entry
+// doesn't name, and the quota and the status that are cached for its organization.
+// It blocks only as [lookup.Cache.Verify] says, for
 // LookupTimeout at most.
 func (c *caller) verifyListed(in *request) {
 	p, cache := in.rules.Policy, in.gateway.lookups
@@ -68,10 +71,30 @@ func (c *caller) verifyListed(in *request) {
 		o, _ := cache.Listed(p, listed)
 		plan = plan.In(o, c.SharesLimits())
 	}
-	if plan = plan.Over(answer.Plan()); plan.Status != c.Status {
+	lookedUp := answer.Plan()
+	if plan = plan.Over(lookedUp); plan.Status != c.Status {
 		plan.Source = account.Application // the nodes may not know that, and would count the rejected request
 	}
 	c.UsePlan(p, plan)
+	if plan.Status == policy.Active && lookedUp.Tier != nil {
+		c.TierName = tierBelowEntry(&plan, &lookedUp)
+	}
+}
+
+// tierBelowEntry returns the tier to send for a listed key that the application knows too. The nodes apply
+// the key's entry to it, so the plan is right even if their own lookup is late.
+func tierBelowEntry(plan, lookedUp *account.Plan) string {
+	if plan.Counts == account.SharedCount {
+		return plan.Tier.Ref()
+	}
+	name := plan.Tier.Name()
+	if lookedUp.Counts != account.SharedCount {
+		name, _ = limiter.CutRenewalDay(lookedUp.Tier.Ref())
+	}
+	if day := plan.Tier.RenewsOn(); day > 1 {
+		return name + "@" + strconv.Itoa(day)
+	}
+	return name
 }
 
 // lookupDenial returns why the lookup rejects the caller, or NotDenied. The nodes must not be

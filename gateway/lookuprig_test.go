@@ -26,11 +26,11 @@ func lookupPolicy(t *testing.T, url, fields, extra string) *policy.Policy {
 	t.Helper()
 	p, err := policy.Parse([]byte(`
 tiers:
-  free: {windows: [{limit: 10}], concurrent: 1, max_body: 1KiB}
+  free: {windows: [{limit: 10}], concurrent: 1, max_body: 1KiB, meters: {search: unlimited, tokens: unlimited}}
   pro: {windows: [{limit: 60}], concurrent: 2, max_body: 1MiB, meters: {tokens: [{limit: 1000, per: 1h}], search: [{limit: 2}]}}
-  team: {windows: [{limit: 3}], concurrent: 1, meters: {tokens: [{limit: 200, per: 1h}]}}
-  hourly: {windows: [{limit: 1, per: 1h}]}
-  anonymous: {windows: [{limit: 5}]}
+  team: {windows: [{limit: 3}], concurrent: 1, meters: {tokens: [{limit: 200, per: 1h}], search: unlimited}}
+  hourly: {windows: [{limit: 1, per: 1h}], concurrent: none, meters: {search: unlimited, tokens: unlimited}}
+  anonymous: {windows: [{limit: 5}], concurrent: none, meters: {search: unlimited, tokens: unlimited}}
 call_limits: {limit: 1000}
 organizations: {acme: {tier: team}}
 keys: [{sha256: ` + policy.HashKey(free) + `, tier: free}]

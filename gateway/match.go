@@ -15,6 +15,7 @@ type match struct {
 	limits    route.Limits
 	// rejection is the error that the request gets even if its limits allow it. nil: it is forwarded.
 	rejection *contract.Error
+	exclusion *exclusion // nil unless the request needs something that its plan doesn't include
 
 	// These are zero on a plain route.
 	api       *foreignAPI
@@ -36,6 +37,7 @@ func identify(in *request) match {
 		m.caller.lookUp(in)
 		m.caller.restrictUnknownKey(in.rules, rule)
 	}
+	m.caller.findMaxBody(in.rules)
 	m.rejection = m.caller.rejection(in.http, rule, plain)
 	if m.api = foreignAPIOf(&m, in.rules.Refusals); m.api != nil {
 		in.grpc = grpcreply.None // its errors have the API's format, whatever the client asks for
@@ -48,6 +50,7 @@ func listLimits(in *request, m match) match {
 	if m.rejection == nil && !m.preflight {
 		m.limits, m.rejection = m.rule.Limits(in.http, &m.caller.Caller, in.rules.routeSettings())
 		m.caller.judgedByAddress = m.rejection == route.AddressBlocked
+		m.exclusion = m.findExclusion(func(meter string) bool { return alwaysUses(in, m.rule, meter) })
 	}
 	return m
 }

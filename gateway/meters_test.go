@@ -135,7 +135,7 @@ func TestTheFieldsOfMetersAndModels(t *testing.T) {
 		"api: openai, usage: Tokens":            "usage: a meter's name",
 		"api: openai, usage: a, meters: {a: 1}": "usage: this meter is also listed in meters",
 		"meters: {requests: 1}":                 "meters: no meter can have the name requests",
-		"meters: {a: -1}":                       "meters.a: must be a whole number",
+		"meters: {a: -1}":                       "meters.a: must be from 1 to",
 		"meters: {a: 1, a: 2}":                  "twice",
 		"meters: [a]":                           "meters: must be a mapping",
 		"meters: {a: 1}, unlimited: true":       "cannot have meters or usage",
@@ -162,15 +162,4 @@ func TestTheUpstreamsKeyIsReadAgain(t *testing.T) {
 			t.Errorf("the upstream got %s", got)
 		}
 	})
-}
-
-func TestAMisspelledMeterOfATierIsAMistake(t *testing.T) {
-	for meters, want := range map[string]bool{"token: [{limit: 9}]": true, "tokens: [{limit: 9}], search: [{limit: 9}]": false, "": false} {
-		c := config.Default()
-		c.Policy = mustParse(t, "tiers: {anonymous: {windows: [{limit: 1}], meters: {"+meters+"}}, pro: {windows: [{limit: 1}], meters: {tokens: [{limit: 9}]}}}\ndefault_tier: anonymous")
-		c.Routes = []route.Rule{{Pattern: "/x", Meters: map[string]uint32{"tokens": 1}}}
-		if got := strings.Contains(fmt.Sprint(c.Mistakes()), "[tier anonymous has token lacks tokens]"); got != want || !want && strings.Contains(fmt.Sprint(c.Mistakes()), "misspelled") {
-			t.Errorf("%s: %v", meters, c.Mistakes())
-		}
-	}
 }

@@ -34,9 +34,9 @@ func modelRig(t *testing.T, s setup) *rig {
 	p, err := policy.Parse([]byte(`
 tiers:
   free: {windows: [{limit: 10}], concurrent: 2, max_body: 64MiB, meters: {tokens: [{limit: 1000, per: 1h}], search: [{limit: 2}]}}
-  small: {windows: [{limit: 1}], concurrent: 1, max_body: 1KiB}
-  team: {windows: [{limit: 100}], concurrent: 9, meters: {tokens: [{limit: 200, per: 1h}]}}
-  anonymous: {windows: [{limit: 5}]}
+  small: {windows: [{limit: 1}], concurrent: 1, max_body: 1KiB, meters: {search: unlimited, tokens: unlimited}}
+  team: {windows: [{limit: 100}], concurrent: 9, meters: {tokens: [{limit: 200, per: 1h}], search: unlimited}}
+  anonymous: {windows: [{limit: 5}], concurrent: none, meters: {search: unlimited, tokens: unlimited}}
 default_tier: free
 organizations: {acme: {tier: team}}
 keys:

@@ -138,6 +138,7 @@ func (m *modelCall) send(transport http.RoundTripper, r *http.Request) (*http.Re
 }
 
 func (m *modelCall) rewind(rest io.ReadCloser) io.ReadCloser   { return m.call.Rewind(rest) }
+func (m *modelCall) uses(meter string) bool                    { return m.call.Uses(meter) }
 func (m *modelCall) evicted() bool                             { return m.call.Evicted() }
 func (m *modelCall) watch(res *http.Response, t *admit.Ticket) { m.call.Watch(res, t) }
 func (m *modelCall) complete() bool                            { return m.call.Complete() }

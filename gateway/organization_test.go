@@ -2,11 +2,11 @@ package gateway_test
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -35,9 +35,9 @@ func organizationPolicy(t *testing.T, n network, listed bool) *policy.Policy {
 	app := new(lookuptest.App)
 	text := `
 tiers:
-  own: {windows: [{limit: 2}], concurrent: 9}
+  own: {windows: [{limit: 2}], concurrent: 9, meters: {tokens: unlimited}}
   team: {windows: [{limit: 4}], concurrent: 1, max_body: 1KiB, meters: {tokens: [{limit: 200, per: calendar_month}]}}
-  anonymous: {windows: [{limit: 5}]}
+  anonymous: {windows: [{limit: 5}], concurrent: none, meters: {tokens: unlimited}}
 key_lookup: {url: "` + app.Serve(t, listen(t, n)) + `"}
 `
 	if listed {
@@ -249,7 +249,7 @@ require_known_keys: true
 organizations: {acme: {tier: team}}
 keys: [{sha256: `+policy.HashKey(anna)+`, tier: "@organization", organization: acme}]
 `)
-	if all := c.Mistakes(); len(all) != 1 || !slices.Contains(all[0].Details, "team") {
+	if all := c.Unusable(); len(all) != 1 || !strings.Contains(fmt.Sprint(all), "the tier team allows 4 requests") {
 		t.Errorf("%+v", all)
 	}
 }

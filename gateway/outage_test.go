@@ -22,18 +22,27 @@ import (
 // needs a bubble.
 func outageRig(t *testing.T, allowance *client.Allowance, changes ...func(*config.Config)) (r *rig, cut func()) {
 	t.Helper()
-	limiter, options := new(struct{ gateway.Limiter }), []client.Option(nil)
-	r = modelRig(t, setup{
-		limiter: func(*client.Client) gateway.Limiter { return limiter },
+	return withOutage(t, modelRig, setup{
 		config: func(c *config.Config) {
 			c.Fail, c.Allowance = client.FailOpen, allowance
 			for _, change := range changes {
 				change(c)
 			}
-			options = c.ClientOptions()
 		},
 		upstream: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) },
 	})
+}
+
+// withOutage returns the rig that build makes of s, and a function that cuts it off from its node.
+func withOutage(t *testing.T, build func(*testing.T, setup) *rig, s setup) (r *rig, cut func()) {
+	t.Helper()
+	limiter, options, change := new(struct{ gateway.Limiter }), []client.Option(nil), s.config
+	s.limiter = func(*client.Client) gateway.Limiter { return limiter }
+	s.config = func(c *config.Config) {
+		change(c)
+		options = c.ClientOptions()
+	}
+	r = build(t, s)
 	connected, disconnect := context.WithCancel(t.Context())
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		if connected.Err() != nil {

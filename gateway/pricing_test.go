@@ -40,9 +40,9 @@ routes:
 func pricedPolicy() string {
 	return `
 tiers:
-  free: {windows: [{limit: 100, per: 1h}], concurrent: 9, meters: {credits: [{limit: 100, per: 1h}], tokens: [{limit: 1000, per: 1h}]}}
-  pro: {windows: [{limit: 100, per: 1h}], concurrent: 9, meters: {credits: [{limit: 10000, per: 1h}], tokens: [{limit: 1000, per: 1h}]}}
-  team: {windows: [{limit: 200, per: 1h}], concurrent: 9, meters: {credits: [{limit: 6000, per: 1h}], search: [{limit: 2, per: 1h}]}}
+  free: {windows: [{limit: 100, per: 1h}], concurrent: 9, meters: {credits: [{limit: 100, per: 1h}], tokens: [{limit: 1000, per: 1h}], search: unlimited}}
+  pro: {windows: [{limit: 100, per: 1h}], concurrent: 9, meters: {credits: [{limit: 10000, per: 1h}], tokens: [{limit: 1000, per: 1h}], search: unlimited}}
+  team: {windows: [{limit: 200, per: 1h}], concurrent: 9, meters: {credits: [{limit: 6000, per: 1h}], search: [{limit: 2, per: 1h}], tokens: unlimited}}
 default_tier: free
 require_known_keys: true
 organizations: {acme: {tier: team}}

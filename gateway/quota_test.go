@@ -18,8 +18,8 @@ func TestTheGatewaySendsTheQuota(t *testing.T) {
 	const file = `
 tiers:
   month: {windows: [{limit: 1, per: calendar_month}], concurrent: 2, meters: {tokens: [{limit: 1, per: calendar_month}]}}
-  wide: {windows: [{limit: 1000}], concurrent: 2}
-  anonymous: {windows: [{limit: 5}]}
+  wide: {windows: [{limit: 1000}], concurrent: 2, meters: {tokens: unlimited}}
+  anonymous: {windows: [{limit: 5}], concurrent: none, meters: {tokens: unlimited}}
 organizations: {listed: {tier: month}}
 `
 	for name, entry := range map[string]string{

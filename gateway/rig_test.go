@@ -56,7 +56,7 @@ tiers:
   free:       {windows: [{limit: 10}], concurrent: 2, max_body: 1KiB}
   pro:        {windows: [{limit: 60}], concurrent: 10, max_body: 1MiB}
   enterprise: {windows: [{limit: 600}], concurrent: 50, max_body: 4MiB}
-  anonymous:  {windows: [{limit: 5}], max_body: 1KiB}
+  anonymous:  {windows: [{limit: 5}], max_body: 1KiB, concurrent: none}
 default_tier: free
 keys:
 `)

@@ -3,6 +3,7 @@ package gateway
 import (
 	"maps"
 	"net/http"
+	"time"
 
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/gateway/config"
@@ -67,21 +68,32 @@ func newRules(cfg config.Config, old *rules) (*rules, error) {
 		return nil, err
 	}
 	if len(cfg.CORS.Origins) > 0 && !cfg.Policy.BuiltIn() {
-		r.preflights, err = old.preflights.withTier(highestTier(cfg.Policy.Tiers()))
+		r.preflights, err = newPreflights(cfg.Policy.Tiers(), old.preflights)
 	}
 	return r, err
 }
 
-// highestTier returns the tier with the highest Limit, whatever its period; of equal ones the first. There must be at least one
-// tier.
-func highestTier(tiers []*limiter.Tier) *limiter.Tier {
-	most := tiers[0]
+// mostPreflights stands in for the windows of a tier that doesn't limit requests. Preflights need no key,
+// so they always have a limit.
+var mostPreflights = limiter.Window{Limit: 6000, Per: time.Minute}
+
+// newPreflights returns a counter with the windows of the tier that has the highest Limit, whatever its
+// period. It shares the counts of old, which may be nil.
+func newPreflights(tiers []*limiter.Tier, old *addressCounter) (*addressCounter, error) {
+	standIn, err := limiter.NewTier(limiter.TierSpec{Name: "preflights", Windows: []limiter.Window{mostPreflights}})
+	if err != nil {
+		return nil, err
+	}
+	var most *limiter.Tier
 	for _, t := range tiers {
-		if t.Limit() > most.Limit() {
+		if t.ShownLimit() == 0 {
+			t = standIn
+		}
+		if most == nil || t.Limit() > most.Limit() {
 			most = t
 		}
 	}
-	return most
+	return old.withTier(most)
 }
 
 // trusts reports whether the peer that sent req is a trusted proxy.

@@ -38,7 +38,8 @@ type keyUsage struct {
 }
 
 func (u *keyUsage) add(d client.Decision, now time.Time) {
-	convert := func(windows []client.WindowState) (all []windowUsage) {
+	convert := func(windows []client.WindowState) []windowUsage {
+		all := []windowUsage{} // not null in JSON
 		for _, w := range windows {
 			all = append(all, windowUsageOf(w, now))
 		}

@@ -152,7 +152,7 @@ func (r *usageReader) peekRejection(all client.AllDecision, err error) *rejectio
 			r.inquiry.conclude(&verdict)
 			e, wait, _ := verdict.Refusal()
 			return reject(e, wait)
-		case !d.Decided() || d.Cached || len(d.Windows) == 0:
+		case !d.Decided() || d.Cached:
 			return reject(admit.Unavailable())
 		}
 	}

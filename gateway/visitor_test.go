@@ -25,6 +25,7 @@ const visitorRoutes = `routes:
 var visitorPolicy = strings.NewReplacer(
 	"plan: {", "plan: {meters: {search: [{limit: 50}]}, ",
 	"visitors: {", "visitors: {meters: {search: [{limit: 5}]}, ",
+	"partner: {", "partner: {meters: {search: unlimited}, ",
 ).Replace(openPolicy)
 
 // onlyNodesHave is files, but the gateway doesn't get the policy.

@@ -30,10 +30,10 @@ import (
 // longestRate is the longest period of a rate limit. A window with a longer one is a quota.
 const longestRate = time.Minute
 
-// usualWrongKeyLimit applies to an address that has only quotas.
+// usualWrongKeyLimit applies to an address that has no rate limit.
 var usualWrongKeyLimit = limiter.Window{Limit: 60, Per: time.Minute}
 
-// rateLimitsOf returns a tier with the rate limits of tier, which is tier itself if that has no quota.
+// rateLimitsOf returns a tier with the rate limits of tier, which is tier itself if that has nothing else.
 func rateLimitsOf(tier *limiter.Tier) (*limiter.Tier, error) {
 	kind := tier.Kind()
 	isQuota := func(w limiter.Window) bool {
@@ -42,7 +42,7 @@ func rateLimitsOf(tier *limiter.Tier) (*limiter.Tier, error) {
 		}
 		return w.IsCalendar() || w.Per > longestRate
 	}
-	if !slices.ContainsFunc(tier.Windows(), isQuota) {
+	if len(tier.Windows()) > 0 && !slices.ContainsFunc(tier.Windows(), isQuota) {
 		return tier, nil
 	}
 	windows := slices.DeleteFunc(slices.Clone(tier.Windows()), isQuota)
@@ -57,7 +57,7 @@ func rateLimitsOf(tier *limiter.Tier) (*limiter.Tier, error) {
 func (r *rules) countWrongKey(ctx context.Context, nodes Limiter, address string) client.Decision {
 	counter, tier := r.wrongKeys, r.anonymous.Local
 	onNodes := r.nodesCountAddresses && !r.Policy.BuiltIn() // without the policy, any tier may have a quota
-	if entry := route.AddressEntry(r.Policy, address); entry.Known {
+	if entry := route.AddressEntry(r.Policy, address, tier); entry.Known {
 		if limits, err := rateLimitsOf(entry.Tier); err == nil {
 			counter, tier = counter.using(limits), entry.Tier
 		}

@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -135,25 +134,4 @@ func (c validator) alsoTierProblems(at, tier string) []problem {
 			"the policy accepts only known keys, so the nodes would reject this limit's keys: add any_key: true to the tier %q in the policy", tier)}}
 	}
 	return nil
-}
-
-// alsoMistakes returns a mistake for each entry of r.Also that no request can fit. c must be valid.
-func (c advisor) alsoMistakes(r *route.Rule) (all []Mistake) {
-	for _, a := range r.Also {
-		t, _ := c.Policy.Tier(a.Tier)
-		var exceeded []string
-		if t.Limit() < r.Cost {
-			exceeded = append(exceeded, "windows")
-		}
-		for _, name := range r.MeterNames() {
-			if m := t.Meter(name); m != nil && m.Limit() < r.Meters[name] {
-				exceeded = append(exceeded, name)
-			}
-		}
-		if len(exceeded) > 0 && !t.Shadow() {
-			all = append(all, Mistake{"a route uses more units than the tier of an entry in also allows, so its requests always get 422: " +
-				"use fewer units, or raise the limit", []any{"pattern", r.Pattern, "tier", a.Tier, "exceeds", strings.Join(exceeded, ", ")}})
-		}
-	}
-	return all
 }

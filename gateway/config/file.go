@@ -26,6 +26,7 @@ type File struct {
 	path           string
 	watch          *filewatch.Watcher
 	named, before  map[string]*filewatch.Watcher // of the files that it names, and that it named at the Load before, by their paths
+	decoder        *decoder                      // of the last Load, for the lines of the fields
 	loaded         bool                          // Load has succeeded once
 	keyLookup      *policy.KeyLookup             // of the last Load that succeeded
 	hasUpstreamKey bool                          // in that Load
@@ -57,16 +58,31 @@ func (f *File) Load() (Config, error) {
 		return Config{}, fmt.Errorf("%s: %w", f.path, ErrEmpty)
 	}
 	f.before, f.named = f.named, map[string]*filewatch.Watcher{}
-	c, problems := parseConfig(data, namedFiles{f.readPolicy, f.readUpstreamKey, f.hasUpstreamKey})
+	f.decoder = newDecoder()
+	c, problems := f.decoder.parseConfig(data, namedFiles{f.readPolicy, f.readUpstreamKey, f.hasUpstreamKey})
+	if len(problems) > 0 {
+		return Config{LimitingOff: c.LimitingOff}, f.errorOf(problems)
+	}
+	f.loaded, f.keyLookup, f.hasUpstreamKey = true, c.Policy.KeyLookup(), c.UpstreamKey != ""
+	return c, nil
+}
+
+// CheckUsable returns an error like that of Load for the mistakes of [Config.Unusable], or nil. c must be
+// the result of the last Load.
+func (f *File) CheckUsable(c *Config) error {
+	problems := c.unusable()
+	for i, p := range problems {
+		problems[i].Line = f.decoder.line(p.Field)
+	}
+	return f.errorOf(problems)
+}
+
+func (f *File) errorOf(problems []problem) error {
 	var errs []error
 	for _, p := range problems {
 		errs = append(errs, fmt.Errorf("%s: %v", f.path, p))
 	}
-	if len(errs) > 0 {
-		return Config{LimitingOff: c.LimitingOff}, errors.Join(errs...)
-	}
-	f.loaded, f.keyLookup, f.hasUpstreamKey = true, c.Policy.KeyLookup(), c.UpstreamKey != ""
-	return c, nil
+	return errors.Join(errs...)
 }
 
 // Empty reports whether the file was empty when Load last read it, as [ErrEmpty] defines that.

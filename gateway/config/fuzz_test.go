@@ -19,7 +19,7 @@ func FuzzParseConfig(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		c, problems := parseConfig(data, namedFiles{func(name string) (*policy.Policy, error) {
+		c, problems := newDecoder().parseConfig(data, namedFiles{func(name string) (*policy.Policy, error) {
 			if name == "p" {
 				return policy.Default(), nil
 			}

@@ -27,8 +27,7 @@ type namedFiles struct {
 // parseConfig returns the configuration in data, and its problems in the order of their lines. If there are problems,
 // only LimitingOff of the Config may be used. open reads the files that it names. It sets the defaults, validates the result, and masks API keys
 // in the problems.
-func parseConfig(data []byte, open namedFiles) (Config, []problem) {
-	d := newDecoder()
+func (d *decoder) parseConfig(data []byte, open namedFiles) (Config, []problem) {
 	c := Default()
 	if root := d.document(data); root != nil {
 		d.config(&c, yamlfile.Root(root), open)

@@ -10,7 +10,6 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/limiter"
@@ -78,52 +77,15 @@ func (c validator) addedMeterProblems(at string, r *route.Rule) []problem {
 	return nil
 }
 
-// meterMistakes returns a mistake for each meter of r that the policy lacks, and for each tier that may use r but whose limit
-// of a meter is below what one request takes. c must be valid.
+// meterMistakes returns a mistake for each meter of r that the policy lacks.
 func (c advisor) meterMistakes(r *route.Rule) (all []Mistake) {
 	for _, name := range r.MeterNames() {
 		if _, ok := c.Policy.Meter(name); !ok {
 			all = append(all, Mistake{"a route uses a meter that this policy does not define. If the nodes' policy does not define it either, " +
 				"the route's requests get 500. Add the meter to a tier, and set the policy field to the nodes' policy file", []any{"pattern", r.Pattern, "meter", name}})
 		}
-		for _, t := range c.Policy.KeyTiers() {
-			if m := t.Meter(name); m != nil && m.Limit() < r.Meters[name] && !t.Shadow() && r.IsFor(t) {
-				all = append(all, Mistake{"a route uses more units of a meter than a tier's smallest limit, " +
-					"so that tier's requests to the route always get 422: use fewer units, or raise the limit", []any{"pattern", r.Pattern, "meter", name, "tier", t.Name()}})
-			}
-		}
 	}
 	return all
-}
-
-// misspelledMeters returns a mistake for each meter that no route takes, if its tier lacks one that a
-// route takes. Such a tier has no limit where it seems to have one. c must be valid.
-func (c advisor) misspelledMeters() (all []Mistake) {
-	taken := c.routeMeters()
-	for _, t := range c.Policy.KeyTiers() {
-		lacking := slices.IndexFunc(taken, func(name string) bool { return t.Meter(name) == nil })
-		for _, m := range t.Meters() {
-			if lacking >= 0 && !slices.Contains(taken, m.MeterName()) && m.MeterName() != c.OnDenial.Meter && policy.Showable(m.MeterName()) {
-				all = append(all, Mistake{"a tier has a meter that no route uses, and is missing a meter that a route uses: check for a misspelled name, " +
-					"because the tier has no limit for the missing meter", []any{"tier", t.Name(), "has", m.MeterName(), "lacks", taken[lacking]}})
-			}
-		}
-	}
-	return all
-}
-
-// TiersWithout returns the names of the tiers that may use r and do not limit this meter. It looks only at the tiers that keys
-// can have, and returns nil without a policy file. c.Policy must not be nil.
-func (c *Config) TiersWithout(r *route.Rule, meter string) (names []string) {
-	if c.Policy.BuiltIn() {
-		return nil
-	}
-	for _, t := range c.Policy.KeyTiers() {
-		if r.IsFor(t) && t.Meter(meter) == nil {
-			names = append(names, t.Name())
-		}
-	}
-	return names
 }
 
 // modelPaths are the usual paths at which a POST uses tokens.
@@ -141,10 +103,12 @@ func (c advisor) usageMistakes() []Mistake {
 	for _, path := range modelPaths {
 		meter = cmp.Or(meter, routeOf(path).Usage)
 	}
+	// A plan with none for the meter could use these paths too.
+	limitsTokens := func(t *limiter.Tier) bool { return t.Meter(meter) != nil || t.Excludes(meter) }
 	var uncounted []string
 	for _, path := range modelPaths {
 		r := routeOf(path)
-		if r.Usage == "" && slices.ContainsFunc(c.Policy.KeyTiers(), func(t *limiter.Tier) bool { return r.IsFor(t) && t.Meter(meter) != nil }) {
+		if r.Usage == "" && slices.ContainsFunc(c.Policy.KeyTiers(), func(t *limiter.Tier) bool { return r.IsFor(t) && limitsTokens(t) }) {
 			uncounted = append(uncounted, path)
 		}
 	}

@@ -2,7 +2,6 @@ package config
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/route"
@@ -30,6 +29,7 @@ func (c advisor) mistakes() (all []Mistake) {
 		warn("a single key can use up the whole fail-open allowance: make allowance.total larger than allowance.per_key",
 			"per_key", a.PerKey, "total", a.Total)
 	}
+	audience := newAudience(c.Config)
 	for _, r := range c.Routes {
 		if method := route.UnusualMethod(r.Pattern); method != "" {
 			warn("a route has an unusual HTTP method: check the spelling, because a misspelled method matches no requests",
@@ -40,12 +40,7 @@ func (c advisor) mistakes() (all []Mistake) {
 				"pattern", r.Pattern)
 		}
 		all = append(all, c.meterMistakes(&r)...)
-		all = append(all, c.alsoMistakes(&r)...)
-		if tiers := c.tiersBelowCost(&r); len(tiers) > 0 {
-			warn("a route costs more than a tier's smallest limit, so that tier's requests to the route always get 422: lower the cost, "+
-				"raise the limit, or restrict the route with tiers",
-				"pattern", r.Pattern, "cost", r.Cost, "tiers", strings.Join(tiers, ", "))
-		}
+		all = append(all, audience.costMistakes(&r)...)
 	}
 	switch {
 	case c.UpstreamKey == "" || len(c.UpstreamKey) >= apikey.LongSecret:
@@ -56,27 +51,8 @@ func (c advisor) mistakes() (all []Mistake) {
 		warn("the key in upstream_key_file is short, and the gateway hides every upstream error or header that contains the key as a word: "+
 			"use a longer key, or remove upstream_key_file if the upstream needs no key", "recommended_length", apikey.LongSecret)
 	}
-	return slices.Concat(all, c.lookupMistakes(), c.misspelledMeters(), c.usageMistakes(), c.modelMistakes(),
+	return slices.Concat(all, c.lookupMistakes(), c.usageMistakes(), c.modelMistakes(),
 		c.keyFromMistakes(), c.lockoutMistakes(), c.chargeMistakes())
-}
-
-// tiersBelowCost returns the names of the tiers whose limit is below the cost of r, so that their requests can never pass. It
-// looks at the tiers of keys that may use the route, and on a public route at that of addresses. c must be valid. It leaves
-// out shadow tiers, which deny nothing.
-func (c advisor) tiersBelowCost(r *route.Rule) (names []string) {
-	if r.Unlimited || r.Cost <= 1 || c.Policy.BuiltIn() {
-		return nil
-	}
-	tiers := c.Policy.KeyTiers()
-	if addresses, err := c.AnonymousTier(); err == nil && r.Public && !slices.Contains(tiers, addresses.Local) {
-		tiers = append(tiers, addresses.Local)
-	}
-	for _, t := range tiers {
-		if t.Limit() < r.Cost && !t.Shadow() && r.IsFor(t) {
-			names = append(names, t.Name())
-		}
-	}
-	return names
 }
 
 // LimitingOffWarning is logged while limiting is switched off.

@@ -85,13 +85,13 @@ func TestMistakesOfRules(t *testing.T) {
 		"on_denial: {lockout: 30}":                                         "not a duration",
 		"key_from: [{trusted_header: X-Id}]\ntrusted_proxies: [0.0.0.0/0]": "list only your proxies",
 		"on_denial: {lockout: 1}\nanonymous: {tier: free}":                 "never locked out",
-		"routes: [{pattern: /, cost: 6, also: [{tier: item, by: []}]}]":    "always get 422",
+		"routes: [{pattern: /, cost: 6, also: [{tier: item, by: []}]}]":    "denies all its requests",
 	} {
 		c, err := loadRules(t, text)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := c.Mistakes(); want == "" && got != nil || want != "" && (len(got) != 1 || !strings.Contains(got[0].Text, want)) {
+		if got := append(c.Unusable(), c.Mistakes()...); want == "" && got != nil || want != "" && (len(got) != 1 || !strings.Contains(got[0].Text, want)) {
 			t.Errorf("%s\n got %v\nwant %q", text, got, want)
 		}
 	}

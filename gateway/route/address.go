@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/keyname"
 )
 
@@ -70,9 +71,10 @@ func AddressKey(r *http.Request, trusted []netip.Prefix) string {
 func PeerKey(remoteAddr string) string { return keyname.AddressKey(parseHop(remoteAddr)) }
 
 // AddressEntry returns the policy's entry for a result of AddressKey. It is zero if there is none.
-func AddressEntry(p *policy.Policy, key string) policy.Resolution {
+// tier is that of addresses, which the entry keeps unless it names a tier or an organization.
+func AddressEntry(p *policy.Policy, key string, tier *limiter.Tier) policy.Resolution {
 	if p.Keys() == 0 {
 		return policy.Resolution{}
 	}
-	return p.Listed(sha256.Sum256([]byte(key)))
+	return p.ListedIn(sha256.Sum256([]byte(key)), tier)
 }

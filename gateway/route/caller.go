@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/overten/sluice/customer/account"
@@ -20,6 +21,8 @@ type Caller struct {
 	account.Plan
 	TierName string // to send to the nodes; empty: their default tier
 	Shared   Limit  // of the organization, if the key has one and also has limits of its own
+
+	ListedTier *limiter.Tier // replaces the limits of Tier for an anonymous caller whose address the policy lists
 }
 
 // UsePlan gives the caller a plan, and the names by which the nodes know its tiers.
@@ -43,7 +46,7 @@ func (c *Caller) UsePlan(p *policy.Policy, plan account.Plan) {
 
 // Own returns the limit of the caller's key or address.
 func (c *Caller) Own() Limit {
-	own := Limit{Key: c.Key, TierName: c.TierName, Tier: c.Tier}
+	own := Limit{Key: c.Key, TierName: c.TierName, Tier: cmp.Or(c.ListedTier, c.Tier)}
 	if c.Counts == account.FallbackCount {
 		own.Key = keyname.UnverifiedKey(c.Key)
 	}

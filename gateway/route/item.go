@@ -17,6 +17,9 @@ type Owner struct {
 	KeyHash      [sha256.Size]byte // of the API key
 	// Address is the key of the client's address. If it is set, it stands in for the API key.
 	Address string
+
+	// The billing days, or 0. The key's is its organization's unless it has its own.
+	KeyRenewsOn, OrganizationRenewsOn uint8
 }
 
 // ItemKey returns the key under which the nodes count an item of this limit. values has one value for
@@ -42,6 +45,20 @@ func (a *Also) ItemKey(owner *Owner, values []string) string {
 		}
 	}
 	return key.Key()
+}
+
+// RenewsOn returns the day on which the monthly quotas of an item begin, or 0 for the 1st. An item that
+// belongs to one key or organization has its billing day. The arguments are as for [Also.ItemKey].
+func (a *Also) RenewsOn(owner *Owner, values []string) (day uint8) {
+	for i, part := range a.By {
+		switch isCustomer := part.Kind == ByCustomer || values[i] == ""; {
+		case part.Kind == ByKey, isCustomer && owner.Organization == "":
+			return owner.KeyRenewsOn
+		case isCustomer:
+			day = owner.OrganizationRenewsOn
+		}
+	}
+	return day
 }
 
 func (o *Owner) addKey(key keyname.Item) keyname.Item {

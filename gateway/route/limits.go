@@ -83,7 +83,7 @@ func (r *Rule) items(req *http.Request, c *Caller, s Settings) (items []Limit, _
 	reader := itemReader{request: req, policy: s.Policy}
 	if c.Visitor || slices.ContainsFunc(entries, (*Also).ReadsAddress) {
 		reader.address = AddressKey(req, s.TrustedProxies)
-		reader.listed = AddressEntry(s.Policy, reader.address)
+		reader.listed = AddressEntry(s.Policy, reader.address, s.AddressTier)
 	}
 	if reader.listed.Known && reader.listed.Status != policy.Active {
 		return nil, AddressBlocked
@@ -133,6 +133,7 @@ func ownerOf(c *Caller, address string) Owner {
 		owner.Address = address
 	default:
 		owner.KeyHash = sha256.Sum256([]byte(c.Own().Key))
+		owner.KeyRenewsOn, owner.OrganizationRenewsOn = c.RenewsOn, c.Organization.RenewsOn
 	}
 	return owner
 }
@@ -150,7 +151,7 @@ type itemReader struct {
 
 // item returns the count that a has for the request.
 func (r *itemReader) item(a *Also) (Limit, *contract.Error) {
-	if l := &r.listed; l.Known && a.YieldsTo(l.Tier.Name(), l.OwnLimits()) {
+	if l := &r.listed; hasPlan(l) && a.YieldsTo(l.Tier.Name(), l.OwnLimits()) {
 		return limitOf(r.address, l.Tier), nil
 	}
 	values := make([]string, 0, MaxParts)
@@ -163,7 +164,13 @@ func (r *itemReader) item(a *Also) (Limit, *contract.Error) {
 		values = append(values, value)
 	}
 	tier, _ := r.policy.Tier(a.Tier) // the configuration is valid
-	return limitOf(a.ItemKey(&r.owner, values), tier), nil
+	tier = tier.RenewingOn(int(a.RenewsOn(&r.owner, values)))
+	return Limit{Key: a.ItemKey(&r.owner, values), TierName: tier.Ref(), Tier: tier}, nil
+}
+
+// hasPlan reports whether an address's entry names a tier, an organization or limits.
+func hasPlan(r *policy.Resolution) bool {
+	return r.Known && (r.Entry.Tier != nil || r.Organization != nil || r.OwnLimits())
 }
 
 func (r *itemReader) value(a *Also, part Part) (value string, ok bool) {

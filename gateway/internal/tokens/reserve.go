@@ -27,6 +27,16 @@ func (c *Call) meters(yield func(tokenMeter) bool) {
 	}
 }
 
+// Uses reports whether Reserve adds a meter to the request.
+func (c *Call) Uses(meter string) bool {
+	for m := range c.meters {
+		if m.name == meter {
+			return true
+		}
+	}
+	return meter == c.limits.Requests
+}
+
 // Reserve adds the call's estimate to req, and one request to the model's meter for those. A free model
 // gets no estimate unless a meter counts its tokens without weights.
 func (c *Call) Reserve(req *admit.Request) {

@@ -80,6 +80,9 @@ func (r *resolver) startCustomer(it *resolved, item *Item, of *policy.Resolution
 		lookedUp.Source, lookedUp.Organization.Name = account.Application, strings.Clone(item.Organization)
 		plan = plan.Over(lookedUp)
 	}
+	if of.Known && item.Organization == "" && r.isCustomerOfGateway(item) {
+		plan = plan.Over(r.lookupOfGateway(item))
+	}
 	if err := r.usePlanFor(it, item, plan); err != nil {
 		return err
 	}
@@ -112,6 +115,18 @@ func (r *resolver) planOfGateway(item *Item) account.Plan {
 	}
 	plan, _ := account.OfEntry(r.rules.policy, &e)
 	plan.Source = account.Gateway
+	return plan
+}
+
+// lookupOfGateway returns what a gateway has sent about a listed key from its lookup: the tier, the billing
+// day and the quota. This node's own lookup replaces that, but may take too long.
+func (r *resolver) lookupOfGateway(item *Item) account.Plan {
+	tier, day := limiter.CutRenewalDay(item.Tier)
+	terms := account.Terms{Tier: tier, Status: policy.Active, RenewsOn: uint8(day)} //nolint:gosec // at most 31
+	if item.Quota != nil {
+		terms.Quota, _ = limiter.NewQuota(item.Quota) // a gateway sends only valid ones
+	}
+	plan, _ := account.OfEntry(r.rules.policy, &account.Entry{Key: terms}) // without a tier it changes nothing
 	return plan
 }
 

@@ -24,6 +24,7 @@ tiers:
   anonymous:
     windows: [{limit: 60, per: 1m}]
     max_body: 1MiB
+    concurrent: none
 
 default_tier: free
 

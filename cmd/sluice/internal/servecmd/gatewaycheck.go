@@ -24,11 +24,15 @@ func newGatewayCheck() *cobra.Command {
 		Use:   "check FILE",
 		Short: "Validate a gateway's configuration and show its routes",
 		Long: `Check validates a gateway's configuration file and the policy that the file refers to. It shows what
-each route costs and which keys can use the route. It doesn't call a node or your application.
+each route costs and which plans can use the route. It warns about each limit in the policy that no
+route uses. It doesn't call a node or your application.
 
 If the configuration is invalid, check lists each problem with its line number and exits with 2.
 A file that is empty or has only comments is invalid. Check also fails if it can't read the token
-or CA file that the policy names for key lookups.`,
+or CA file that the policy names for key lookups.
+
+Check fails for a route or a model that nobody can use, for example because every plan has none for
+its meter. A gateway still starts with such a file, and logs a warning.`,
 		Example: `  sluice gateway check gateway.yaml`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -45,7 +49,7 @@ or CA file that the policy names for key lookups.`,
 			if file.Empty() {
 				return fmt.Errorf("%s: %w", args[0], config.ErrEmpty)
 			}
-			return printGatewayConfig(cmd.OutOrStdout(), &c)
+			return errors.Join(printGatewayConfig(cmd.OutOrStdout(), &c), file.CheckUsable(&c))
 		},
 	}
 }
@@ -61,8 +65,9 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 	if !slices.ContainsFunc(routes, func(r route.Rule) bool { return everyPath.MatchString(r.Pattern) }) {
 		routes = append(slices.Clip(routes), route.Rule{Pattern: "all others"})
 	}
-	for _, r := range routes {
-		rows = append(rows, []string{r.Pattern, costText(c, &r), callersText(c, &r)})
+	for i, access := range c.Access(routes) {
+		r := &routes[i]
+		rows = append(rows, []string{r.Pattern, costText(c, r), callersText(r, &access)})
 	}
 	_, err := fmt.Fprintln(w, cli.Table("", rows))
 	if len(c.Models) > 0 {
@@ -87,7 +92,7 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 	if c.Policy.KeyLookup() != nil {
 		fmt.Fprintf(w, "keys are looked up in your application, and the first request of a key waits for up to %s\n", limiter.FormatPeriod(c.LookupTimeout))
 	}
-	for _, m := range c.Mistakes() {
+	for _, m := range append(c.Mistakes(), c.UnusedLimits()...) {
 		fmt.Fprintf(w, "warning: %s%s\n", m.Text, detailsText(m.Details))
 	}
 	_, failed := fmt.Fprintf(w, "fingerprint of the policy %s\n", c.Policy.Fingerprint())
@@ -127,16 +132,28 @@ func costText(c *config.Config, r *route.Rule) string {
 	return text
 }
 
-// callersText says who may use the route.
-func callersText(c *config.Config, r *route.Rule) string {
-	text := "keys of " + cmp.Or(strings.Join(r.Tiers, ", "), "all tiers")
-	if r.Public {
-		text = "everybody"
+// callersText says who can use the route.
+func callersText(r *route.Rule, a *config.Access) string {
+	var callers []string
+	switch {
+	case a.IsEmpty():
+		return "nobody"
+	case a.AllPlans && a.Keyless:
+		callers = []string{"everybody"}
+	case a.AllPlans:
+		callers = []string{"keys of all plans"}
+	case len(a.Plans) > 0:
+		callers = []string{"keys of " + strings.Join(a.Plans, ", ")}
 	}
-	for _, meter := range []string{r.Usage, r.PlainUsage} {
-		if tiers := c.TiersWithout(r, meter); meter != "" && len(tiers) > 0 {
-			text += fmt.Sprintf("; no %s limit for %s", meter, strings.Join(tiers, ", "))
-		}
+	if a.Custom && !a.AllPlans {
+		callers = append(callers, "some keys with custom limits")
+	}
+	if a.Keyless && !a.AllPlans {
+		callers = append(callers, "requests without a key")
+	}
+	text := strings.Join(callers, ", and ") + cli.TextUnless(!r.Public || a.Keyless, ", but no request without a key")
+	for _, meter := range slices.Sorted(maps.Keys(a.Unlimited)) {
+		text += fmt.Sprintf("; no %s limit for %s", meter, strings.Join(a.Unlimited[meter], ", "))
 	}
 	return text
 }

@@ -18,7 +18,7 @@ func TestGatewayCheck(t *testing.T) {
 		}
 		return command(t, "", "gateway", "check", path)
 	}
-	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "policy.yaml"), []byte("tiers: {free: {windows: [{limit: 10}]}}"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "policy.yaml"), []byte("tiers: {free: {windows: [{limit: 10}]}, pro: {windows: [{limit: 20}]}}\ndefault_tier: free"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	const routes = `routes:
@@ -33,15 +33,15 @@ func TestGatewayCheck(t *testing.T) {
 	code, out, stderr := check("policy: policy.yaml\n" + routes)
 	const want = "route cost allowed for " +
 		"GET /health nothing everybody " +
-		"POST /search 20 keys of all tiers " +
-		"POST /chat 5, then the value of X-Cost, and a run keys of all tiers " +
-		"/v1/ 1;search=2, plus the response's usage on tokens keys of all tiers; no tokens limit for free " +
-		"all others 1 keys of all tiers " +
+		"POST /search 20 keys of pro " +
+		"POST /chat 5, then the value of X-Cost, and a run keys of all plans " +
+		"/v1/ 1;search=2, plus the response's usage on tokens keys of all plans; no tokens limit for free, pro " +
+		"all others 1 keys of all plans " +
 		"warning: a route costs more than a tier's smallest limit"
 	if code != 0 || stderr != "" || !strings.HasPrefix(strings.Join(strings.Fields(out), " "), want) {
 		t.Errorf("%d %s\n%s", code, stderr, out)
 	}
-	if !strings.Contains(out, "(pattern POST /search, cost 20, tiers free)\n") ||
+	if !strings.Contains(out, "(pattern POST /search, because the tier free allows 10 requests where one request takes 20)\n") ||
 		!strings.Contains(out, "(pattern /v1/, meter tokens)\nfingerprint of the policy ") {
 		t.Error(out)
 	}
@@ -49,7 +49,7 @@ func TestGatewayCheck(t *testing.T) {
 	if code != 0 || strings.Count(out, "nothing while limiting is off") != 2 || !strings.Contains(out, "warning: limiting is off") {
 		t.Errorf("%d\n%s", code, out)
 	}
-	if code, out, stderr := check("routes:\n  - {pattern: /a, cost: 10k}\n"); code != cli.ExitFailed || out != "" || !strings.Contains(stderr, path+": line 2: routes[0].cost: ") {
+	if code, out, stderr := check("routes:\n  - {pattern: /a, cost: many}\n"); code != cli.ExitFailed || out != "" || !strings.Contains(stderr, path+": line 2: routes[0].cost: ") {
 		t.Errorf("%d %s %s", code, out, stderr)
 	}
 }
@@ -72,7 +72,7 @@ func TestGatewayCheckOfAModel(t *testing.T) {
 	} {
 		for name, text := range map[string]string{
 			"gateway.yaml": routes + c.more,
-			"policy.yaml": "tiers:\n  std: {windows: [{limit: 9}], meters: {tokens: [{limit: 9}]}}\n  staff: {windows: [{limit: 9}]}\n" +
+			"policy.yaml": "tiers:\n  std: {windows: [{limit: 9}], meters: {tokens: [{limit: 9}]}}\n  staff: {windows: [{limit: 9}], meters: {tokens: unlimited}}\n" +
 				"default_tier: std\nkeys: [{sha256: " + strings.Repeat("ab", 32) + ", tier: staff}]\n",
 		} {
 			if err := os.WriteFile(filepath.Join("files", name), []byte(text), 0o600); err != nil {
