@@ -12,7 +12,7 @@ import (
 const sharedPolicy = `
 tiers:
   pro: {windows: [{limit: 10, per: 1h}], concurrent: 2}
-  company: {windows: [{limit: 15, per: 1h}]}
+  company: {windows: [{limit: 15, per: 1h}], concurrent: none}
 default_tier: pro
 call_limits: {limit: 1000}
 organizations: {acme: {tier: company}}

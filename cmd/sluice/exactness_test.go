@@ -26,6 +26,7 @@ tiers:
   daily:
     windows: [{limit: 10, per: calendar_day}]
     concurrent: 1
+    meters: {tokens: unlimited}
 `
 
 var warmingUp = regexp.MustCompile(`exactness +warming up until ((?:[\d-]+ )?[\d:]+)\. `)

@@ -16,7 +16,7 @@ tiers:
     windows: [{limit: 60, per: 1d}]
     concurrent: 1
     meters: {tokens: [{limit: 1000, per: 1d}], search: [{limit: 2, per: 1d}]}
-  plain: {windows: [{limit: 60, per: 1d}], concurrent: 1}
+  plain: {windows: [{limit: 60, per: 1d}], concurrent: 1, meters: {search: unlimited, tokens: unlimited}}
 default_tier: std
 call_limits: {limit: 5000, per: 1d, concurrent: 2}
 organizations: {acme: {tier: std}}

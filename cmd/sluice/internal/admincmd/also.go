@@ -2,6 +2,7 @@ package admincmd
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -27,7 +28,8 @@ for each part of the entry's "by", in the same order:
   - address=IP
   - route=PATTERN
   - path=VALUE, query=VALUE or header=VALUE. If the request had no value, pass customer instead.
-    With normalize, pass the value in lowercase and a number without leading zeros.`
+    With normalize, pass the value in lowercase and a number without leading zeros.
+A monthly quota of a customer or key follows its billing day, as it does in the gateway.`
 
 // alsoHint is for a count that is empty. Nodes can't tell that from flags that select no real count.
 const alsoHint = "Check that --also and --by match the route's entry, and that the parts are in its order"
@@ -37,7 +39,10 @@ type alsoFlags struct {
 	tier string
 	by   cli.TextsValue
 
-	owners alsoOwners // set by read
+	// Set by read.
+	owners     alsoOwners
+	renewsOn   uint32 // the billing day that the count follows; 0: the 1st
+	dayUnknown bool   // it follows an organization's, which neither a node nor the operator has named
 }
 
 func (f *alsoFlags) add(cmd *cobra.Command) {
@@ -48,8 +53,8 @@ func (f *alsoFlags) add(cmd *cobra.Command) {
 func (f *alsoFlags) isSet() bool { return f.tier != "" || len(f.by) > 0 }
 
 // read returns a request for the count. It calls a node to find out who the customer is, and what
-// the policy says about the address.
-func (f *alsoFlags) read(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.AdminServiceClient) (*adminv1.InspectRequest, error) {
+// the policy says about the address. givenDay is the billing day of an organization that no node knows, or 0.
+func (f *alsoFlags) read(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.AdminServiceClient, givenDay uint32) (*adminv1.InspectRequest, error) {
 	if f.tier == "" {
 		return nil, errors.New("--by: needs --also, with the tier of the route's entry")
 	}
@@ -71,7 +76,17 @@ func (f *alsoFlags) read(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv
 	if f.owners, err = item.findOwners(cmd.Context(), admin, who); err != nil {
 		return nil, f.explain(err)
 	}
-	return &adminv1.InspectRequest{Key: cmp.Or(f.owners.countedAs, item.entry.ItemKey(who.owner(), item.values)), Tier: f.tier, WithRecentDenials: true}, nil
+	if f.owners.countedAs != "" { // its entry has the tier and the billing day
+		return &adminv1.InspectRequest{Key: f.owners.countedAs, WithRecentDenials: true}, nil
+	}
+	req := &adminv1.InspectRequest{Key: item.entry.ItemKey(who.owner(), item.values), Tier: f.tier, WithRecentDenials: true}
+	if f.renewsOn = uint32(item.entry.RenewsOn(who.owner(), item.values)); who.planUnknown {
+		f.renewsOn, f.dayUnknown = givenDay, givenDay == 0
+	}
+	if f.renewsOn > 1 {
+		req.Tier += fmt.Sprint("@", f.renewsOn)
+	}
+	return req, nil
 }
 
 // explain makes a node's error about the tier name the flag.
@@ -88,19 +103,26 @@ type customer struct {
 	key          []byte // the SHA-256; empty for an organization itself
 	address      string // the address's key, for a request without an API key
 
-	verdict *adminv1.Verdict // about the key itself; nil if there is none
+	keyDay, organizationDay uint32 // the billing days, or 0
+	planUnknown             bool   // the nodes know neither the customer's tier nor its billing day
+
+	verdict *adminv1.Verdict // about the key or the organization; nil if there is none
 }
 
 func (who customer) owner() *route.Owner {
 	owner := &route.Owner{Organization: who.organization, Address: who.address}
+	owner.KeyRenewsOn, owner.OrganizationRenewsOn = uint8(who.keyDay), uint8(who.organizationDay) //nolint:gosec // at most 31
 	copy(owner.KeyHash[:], who.key)
 	return owner
 }
 
 func findCustomer(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.AdminServiceClient) (customer, error) {
 	req, err := subject.Read(cmd)
-	if err != nil || req.GetTier() == policy.OrganizationTier {
-		return customer{organization: req.GetKey()}, err
+	if err != nil {
+		return customer{}, err
+	}
+	if req.GetTier() == policy.OrganizationTier {
+		return findOrganization(cmd.Context(), admin, req.GetKey())
 	}
 	if keyname.IsAddress(req.GetKey()) {
 		address, err := addressKeyOf(req.GetKey())
@@ -120,10 +142,26 @@ func findCustomer(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.Admin
 		return who, cli.ExplainSubject(req.GetTier(), err)
 	}
 	who.organization, who.verdict = cmp.Or(resp.GetMemberOf(), resp.GetOrganization()), resp.GetVerdict()
+	who.keyDay, who.organizationDay = resp.GetBillingDay(), resp.GetMemberOfBillingDay()
+	if resp.GetOrganization() != "" {
+		who.organizationDay = resp.GetBillingDay()
+	}
+	who.planUnknown = resp.GetLookedUp() && resp.GetStatus() == adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED
 	if who.key == nil {
 		who.key, _ = hex.DecodeString(resp.GetSha256()) // empty if the nodes don't know it
 	}
 	return who, nil
+}
+
+func findOrganization(ctx context.Context, admin adminv1.AdminServiceClient, id string) (customer, error) {
+	resp, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: id, Tier: policy.OrganizationTier})
+	if err != nil && cli.InvalidField(err, "key") == nil { // the nodes need not know the organization
+		return customer{}, err
+	}
+	return customer{
+		organization: id, organizationDay: resp.GetBillingDay(), verdict: resp.GetVerdict(),
+		planUnknown: resp.GetStatus() == adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED,
+	}, nil
 }
 
 // A selectedItem is an entry of a route's also, and a value for each of its parts.

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/customer/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -20,8 +19,8 @@ type alsoOwners struct {
 }
 
 func (s *selectedItem) findOwners(ctx context.Context, admin adminv1.AdminServiceClient, who customer) (owners alsoOwners, err error) {
-	if owners.blocked, err = blockedCustomer(ctx, admin, who); err != nil {
-		return owners, err
+	if blockingCause(who.verdict) != nil {
+		owners.blocked = who.verdict
 	}
 	address := cmp.Or(s.address(), who.address)
 	if address == "" {
@@ -49,22 +48,6 @@ func blockingCause(v *adminv1.Verdict) *adminv1.Cause {
 		return nil
 	}
 	return v.GetCauses()[i]
-}
-
-// blockedCustomer returns the customer's own verdict if it is suspended or revoked, and otherwise nil.
-func blockedCustomer(ctx context.Context, admin adminv1.AdminServiceClient, who customer) (*adminv1.Verdict, error) {
-	v := who.verdict
-	if v == nil && who.organization != "" {
-		resp, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: who.organization, Tier: policy.OrganizationTier})
-		if err != nil && cli.InvalidField(err, "key") == nil { // the nodes need not know the organization
-			return nil, err
-		}
-		v = resp.GetVerdict()
-	}
-	if blockingCause(v) == nil {
-		return nil, nil
-	}
-	return v, nil
 }
 
 // blockedAddress returns the verdict for an address that its entry blocks, and otherwise nil.

@@ -42,6 +42,9 @@ type KeyJSON struct {
 
 	Meters []meterUsageJSON `json:"meters,omitempty"`
 
+	UnlimitedRuns  bool     `json:"unlimited_runs,omitempty"` // Concurrent is 0 then
+	ExcludedMeters []string `json:"excluded_meters,omitempty"`
+
 	LookedUp      bool   `json:"looked_up,omitempty"`
 	LookupProblem string `json:"lookup_problem,omitempty"` // why the application's current answer is missing
 	MemberOf      string `json:"member_of,omitempty"`      // the id of the key's organization
@@ -102,7 +105,7 @@ func databaseOf(d *adminv1.DatabaseEntry) *databaseJSON {
 // meterUsageJSON is how much of one meter a key has used.
 type meterUsageJSON struct {
 	Name      string      `json:"name"`
-	Windows   []usageJSON `json:"windows"` // none: the tier lacks the meter
+	Windows   []usageJSON `json:"windows"` // none: the tier doesn't limit the meter
 	Reserved  uint64      `json:"reserved"`
 	Truncated bool        `json:"history_truncated"`
 }
@@ -175,6 +178,7 @@ func keyOf(resp *adminv1.InspectResponse) KeyJSON {
 		Copies: append([]string{}, at.GetCopies()...), Permitted: at.GetPermitted(),
 		Exactness: cli.EnumName(resp.GetExactness(), "EXACTNESS_"), HorizonMS: resp.GetHorizonMs(), Truncated: resp.GetHistoryTruncated(),
 		Concurrent: resp.GetConcurrent(), Tombstones: resp.GetTombstones(),
+		UnlimitedRuns: resp.GetUnlimitedRuns(), ExcludedMeters: resp.GetExcludedMeters(),
 		Windows: []usageJSON{}, History: []admissionJSON{}, Leases: []leaseJSON{},
 		LookedUp: resp.GetLookedUp(), LookupProblem: resp.GetLookupProblem(), MemberOf: resp.GetMemberOf(), MemberOfName: resp.GetMemberOfName(),
 		RenewsOn: resp.GetRenewsOn(), MemberOfRenewsOn: resp.GetMemberOfRenewsOn(), WarmUpMS: resp.GetWarmUpMs(),
@@ -208,6 +212,9 @@ func keyOf(resp *adminv1.InspectResponse) KeyJSON {
 	}
 	return out
 }
+
+// hasUnlimitedRequests reports whether the tier is known, and has no limit for requests.
+func (k *KeyJSON) hasUnlimitedRequests() bool { return k.Tier != "" && len(k.Windows) == 0 }
 
 // span returns the time that the drawing of the history covers, in milliseconds: the longest sliding window of the
 // tier, or the whole history if there is none.
@@ -244,6 +251,9 @@ func printHistory(w io.Writer, k KeyJSON) {
 		units[i] += uint64(a.Units)
 		most = max(most, units[i])
 		total += uint64(a.Units)
+	}
+	if total == 0 && k.hasUnlimitedRequests() {
+		return
 	}
 	if total == 0 && slices.ContainsFunc(k.Windows, func(u usageJSON) bool { return u.Calendar != "" }) {
 		return // a calendar window may count units that the history lacks

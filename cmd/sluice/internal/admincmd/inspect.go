@@ -23,7 +23,7 @@ Below that verdict are the usage of each window and meter, the recent requests a
 runs. Inspect also shows the key's leader ("held by"), and whether the counts are exact. Inspect
 doesn't count as a request. It lists the 50 oldest runs, and -o json lists all runs.
 
-If the policy lists the key, inspect shows the tier from the policy. For other keys, it uses --tier
+If the policy gives the key a tier, inspect shows that tier. For other keys, it uses --tier
 or --limit. Without these flags, it uses the tier of the key's latest request, which nodes remember
 for one to two minutes. After that, inspect assumes the default tier and marks it as assumed.
 
@@ -85,6 +85,9 @@ func NewInspect() *cobra.Command {
 			}
 			if query.also.isSet() {
 				resp.Verdict = query.also.owners.correct(resp)
+				if v := resp.GetVerdict(); v != nil && query.also.dayUnknown && resp.GetRenewsOn() > 0 {
+					v.Sentences = append(v.Sentences, "No node knows the customer's billing day, so the month may end on another day. To name it, pass --renews-on.")
+				}
 			} else if err, v := cli.CheckAddressKey(req.GetKey()), resp.GetVerdict(); err != nil && v != nil {
 				v.Sentences = append(v.Sentences, "Unless your own code sends this key, it has no requests: "+err.Error()+".")
 			}
@@ -126,10 +129,13 @@ func (f *inspectFlags) read(cmd *cobra.Command, admin adminv1.AdminServiceClient
 	switch {
 	case err != nil:
 		return nil, err
-	case f.also.isSet() && (tier != "" || f.renewsOn > 0):
-		return nil, errors.New("--also: already names the tier: remove --tier, --limit and --renews-on")
+	case f.also.isSet() && tier != "":
+		return nil, errors.New("--also: already names the tier: remove --tier and --limit")
 	case f.also.isSet():
-		return f.also.read(cmd, &f.subject, admin)
+		if err := checkRenewsOn(cmd, f.renewsOn); err != nil {
+			return nil, err
+		}
+		return f.also.read(cmd, &f.subject, admin, f.renewsOn)
 	}
 	req, err := f.subject.Read(cmd)
 	if err != nil {
@@ -284,8 +290,10 @@ func printLeases(w io.Writer, k KeyJSON) {
 	case k.Status == "unknown" && runs == 0:
 	case k.Tier == "":
 		fmt.Fprintf(w, "\nruns: %d\n", runs)
+	case k.UnlimitedRuns:
+		fmt.Fprintf(w, "\nruns: %d, without a limit\n", runs)
 	case k.Concurrent == 0 && runs == 0:
-		fmt.Fprint(w, "\nruns: none, because the tier doesn't set concurrent\n")
+		fmt.Fprint(w, "\nruns: none, because the tier doesn't allow any\n")
 	default:
 		fmt.Fprintf(w, "\nruns: %d of %d\n", runs, k.Concurrent)
 	}

@@ -156,7 +156,7 @@ func TestInspectSuspendedKey(t *testing.T) {
 // The output says so if the limits are not those of the tier, or deny nothing.
 func TestInspectTellsOwnLimitsAndShadows(t *testing.T) {
 	o := busy()
-	o.Policy = "tiers: {pro: {windows: [{limit: 60, per: 1m}], shadow: true}}\nkeys: [{sha256: " + policy.HashKey(clitest.Key) + ", concurrent: 3}]\n"
+	o.Policy = "tiers: {pro: {windows: [{limit: 60, per: 1m}], shadow: true, concurrent: none}}\nkeys: [{sha256: " + policy.HashKey(clitest.Key) + ", concurrent: 3}]\n"
 	code, out, _ := command(t, "", "inspect", "--admin", o.Serve(t), "--key", clitest.Key)
 	if code != 0 || !strings.Contains(out, "pro, with custom limits for this key (shadow: limits are not enforced)") {
 		t.Errorf("%d\n%s", code, out)

@@ -16,16 +16,26 @@ import (
 	"github.com/overten/sluice/server/admin/health"
 )
 
-// printWindows writes a table of the windows of k's tier and meters, if there are any. Below it a line names each meter that the
-// tier lacks, and each of which leases have reserved units.
+// printWindows writes a table of the windows of k's tier and meters, if there are any. Below it a line names
+// each count that has no limit, and each meter of which leases have reserved units.
 func printWindows(w io.Writer, k KeyJSON) {
-	if rows := usageRows(k, windowLabel); len(rows) > 0 {
+	rows := usageRows(k, windowLabel)
+	if len(rows) > 0 || k.hasUnlimitedRequests() {
 		fmt.Fprintln(w)
+	}
+	if len(rows) > 0 {
 		cli.PrintTable(w, "", append([][]string{{"window", "used", "remaining", "resets in"}}, rows...))
 	}
+	if k.hasUnlimitedRequests() {
+		fmt.Fprintln(w, "requests: unlimited in this tier")
+	}
 	for _, m := range k.Meters {
-		if len(m.Windows) == 0 {
+		switch {
+		case len(m.Windows) > 0:
+		case k.Tier == "" || slices.Contains(k.ExcludedMeters, m.Name):
 			fmt.Fprintf(w, "%s: this tier has no such meter. To see its usage, pass --tier or --limit\n", m.Name)
+		default:
+			fmt.Fprintf(w, "%s: unlimited in this tier\n", m.Name)
 		}
 		if m.Reserved > 0 {
 			fmt.Fprintf(w, "%s: %d of the used units are reserved by leases and not settled yet\n", m.Name, m.Reserved)
@@ -45,7 +55,11 @@ func printOtherCount(w io.Writer, title string, k *KeyJSON) {
 		rows = append(rows, []string{fmt.Sprintf("%d at a time", k.Concurrent), fmt.Sprint(runs), fmt.Sprint(max(0, int(k.Concurrent)-runs)), "-"})
 	}
 	fmt.Fprintf(w, "\n%s, with tier %s%s:\n", title, k.Tier, cli.TextUnless(!k.Shadow, cli.AsShadow))
-	cli.PrintTable(w, "  ", rows)
+	if len(rows) > 1 {
+		cli.PrintTable(w, "  ", rows)
+	} else {
+		fmt.Fprintln(w, "  no limits")
+	}
 	if len(k.Quota) > 0 {
 		cli.PrintWrapped(w, "  ", "Custom quota: "+quotaText(k.Quota))
 	}

@@ -99,7 +99,7 @@ Reset also ends a gateway's lockout, which is a meter. With --meter lockout, it 
 // readReset returns a request for what the flags select.
 func readReset(cmd *cobra.Command, of *cli.KeyFlags, also *alsoFlags, admin adminv1.AdminServiceClient) (*adminv1.InspectRequest, error) {
 	if also.isSet() {
-		return also.read(cmd, of, admin)
+		return also.read(cmd, of, admin, 0)
 	}
 	return of.Read(cmd)
 }

@@ -38,6 +38,7 @@ func NewUsage() *cobra.Command {
 type usageSetFlags struct {
 	cli.NodeFlags
 	of                        cli.KeyFlags
+	also                      alsoFlags
 	file, meter, period, tier string
 	used, renewsOn            uint32
 	dryRun                    bool
@@ -70,6 +71,8 @@ decimal point.
 
 Setting a count doesn't mark it as exact. When all counts are right, run sluice usage accept.
 
+` + alsoHelp + `
+
 The exit code is 0 if every count was set, and otherwise 2.`
 
 // newUsageSet returns the command `sluice usage set`.
@@ -82,6 +85,7 @@ func newUsageSet() *cobra.Command {
 		Example: `  sluice usage set --organization org_17 --used 42000
   sluice usage set --organization org_17 --meter tokens --used 3100000
   sluice usage set --organization org_99 --used 42000 --tier pro --renews-on 17
+  sluice usage set --also exports --by customer --by path=42 --organization org_17 --used 1
   pass show api/key | sluice usage set --key - --used 0
   sluice usage set --file usage.csv --dry-run
   psql --csv -f usage.sql | sluice usage set --file -`,
@@ -90,6 +94,7 @@ func newUsageSet() *cobra.Command {
 	}
 	f.AddForOperators(cmd)
 	f.of.Add(cmd)
+	f.also.add(cmd)
 	flags := cmd.Flags()
 	flags.Uint32Var(&f.used, "used", 0, "the new `count`, from 0 to 1,000,000,000 (required, unless it is in --file)")
 	flags.StringVar(&f.meter, "meter", "", "set the meter with this `name`, instead of the count of requests")
@@ -106,7 +111,7 @@ func (f *usageSetFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	fromFile, err := readsUsageFile(cmd)
+	fromFile, err := f.readsFile(cmd)
 	if err != nil {
 		return err
 	}
@@ -149,13 +154,17 @@ func checkRenewsOn(cmd *cobra.Command, day uint32) error {
 	return nil
 }
 
-// readsUsageFile reports whether the counts come from --file. A typed flag wins over a variable.
-func readsUsageFile(cmd *cobra.Command) (bool, error) {
+// readsFile reports whether the counts come from --file. A typed flag wins over a variable.
+func (f *usageSetFlags) readsFile(cmd *cobra.Command) (bool, error) {
 	flags, subjects := cmd.Flags(), []string{"organization", "key", "hash", "name"}
 	typed := func(name string) bool {
 		return flags.Changed(name) && len(flags.Lookup(name).Annotations[cli.SetByVariable]) == 0
 	}
 	switch i := slices.IndexFunc(subjects, typed); {
+	case f.also.isSet() && (typed("file") || f.tier != ""):
+		return false, errors.New("--also: selects one count and names its tier: remove --file and --tier")
+	case f.also.isSet():
+		return false, nil
 	case i >= 0 && typed("file"):
 		return false, fmt.Errorf("--file: can't be combined with --%s: remove one of the two flags", subjects[i])
 	case !flags.Changed("file") && !slices.ContainsFunc(subjects, flags.Changed):
@@ -169,19 +178,15 @@ func (f *usageSetFlags) setOne(cmd *cobra.Command, client usageClient, values us
 	if values.Used == nil {
 		return errors.New("--used: is missing: pass the new count, such as --used 42000")
 	}
-	of, err := f.of.Read(cmd)
+	count, err := f.selectCount(cmd, client, values)
 	if err != nil {
 		return err
 	}
-	count := &adminv1.UsageCount{
-		Key: of.GetKey(), Name: of.GetName(), Hash: of.GetHash(),
-		Used: values.Used, Meter: values.Meter, Calendar: values.Calendar, Tier: values.Tier, RenewsOn: values.RenewsOn,
-	}
-	if of.GetTier() == policy.OrganizationTier {
-		count.Organization, count.Key = count.GetKey(), ""
-	}
 	// Validating first means that only a failure of the second call leaves the count in doubt.
 	change, err := client.setOne(cmd.Context(), count, true)
+	if f.also.dayUnknown && change.GetRenewsOn() > 0 {
+		return errors.New("--renews-on: is required, because no node knows the customer's billing day. Give 1 if the quota resets on the 1st")
+	}
 	if err == nil && !f.dryRun {
 		if change, err = client.setOne(cmd.Context(), count, false); isTemporary(err) {
 			return fmt.Errorf("%w\nThe count may or may not be set. Running the command again is harmless", err)
@@ -191,6 +196,25 @@ func (f *usageSetFlags) setOne(cmd *cobra.Command, client usageClient, values us
 		return err
 	}
 	return f.printCount(cmd.OutOrStdout(), count, change)
+}
+
+// selectCount returns the count that the flags select, with these values.
+func (f *usageSetFlags) selectCount(cmd *cobra.Command, client usageClient, values usagecsv.Defaults) (*adminv1.UsageCount, error) {
+	count := &adminv1.UsageCount{Used: values.Used, Meter: values.Meter, Calendar: values.Calendar, Tier: values.Tier, RenewsOn: values.RenewsOn}
+	if f.also.isSet() {
+		item, err := f.also.read(cmd, &f.of, adminv1.NewAdminServiceClient(client.nodes), values.RenewsOn)
+		if count.Key = item.GetKey(); item.GetTier() != "" {
+			count.Tier, count.RenewsOn = f.also.tier, f.also.renewsOn
+		}
+		return count, err
+	}
+	of, err := f.of.Read(cmd)
+	if of.GetTier() == policy.OrganizationTier {
+		count.Organization = of.GetKey()
+	} else {
+		count.Key, count.Name, count.Hash = of.GetKey(), of.GetName(), of.GetHash()
+	}
+	return count, err
 }
 
 // usageClient calls UsageAdminService, and words its errors for people.

@@ -94,7 +94,7 @@ func parseOrganization(line []byte) (*sluicev1.Organization, error) {
 	if policy.IsCallLimits(entry.Tier) {
 		o.Limits = entry.Tier
 	} else {
-		o.Tier = entry.Tier
+		o.Tier, o.Limits = policy.CutLimits(entry.Tier)
 	}
 	if entry.Status != policy.Unknown {
 		o.Status = entry.Status.String()

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 )
@@ -30,6 +31,7 @@ type usageChangeJSON struct {
 	Ignored        []string `json:"ignored,omitempty"` // "tier" and "renews_on", if the given value differs from the known one
 
 	isOrganization bool
+	isItem         bool // of a route's also
 	source         adminv1.TierSource
 }
 
@@ -39,7 +41,7 @@ func newUsageChangeJSON(given *adminv1.UsageCount, c *adminv1.UsageChange) usage
 		UsedBefore: c.GetUsedBefore(), Used: c.GetUsed(), ResetUnix: c.GetResetUnix(), OldResetUnix: c.GetOldResetUnix(),
 		ResetOffset: c.GetResetOffset(), OldResetOffset: c.GetOldResetOffset(),
 		Tier: c.GetTier(), RenewsOn: c.GetRenewsOn(), TierSource: cli.EnumName(c.GetTierSource(), "TIER_SOURCE_"),
-		isOrganization: c.GetIsOrganization(), source: c.GetTierSource(),
+		isOrganization: c.GetIsOrganization(), isItem: keyname.IsItem(given.GetKey()), source: c.GetTierSource(),
 	}
 	if given.GetTier() != "" && given.GetTier() != c.GetTier() {
 		out.Ignored = append(out.Ignored, "tier")
@@ -55,6 +57,8 @@ func (c *usageChangeJSON) summary() string {
 	kind := "key "
 	if c.isOrganization {
 		kind = "organization "
+	} else if c.isItem {
+		kind = "item "
 	}
 	who := kind + cmp.Or(c.Organization, "with identity "+shortHash(c.Identity)) + cli.TextUnless(c.Name == "", " ("+c.Name+")")
 	return fmt.Sprintf("%s from %d to %d for %s, in the %s that ends on %s",
@@ -79,7 +83,7 @@ func (c *usageChangeJSON) note() string {
 		return unlisted + "its tier is assumed (to choose another, pass --tier)"
 	case c.source == adminv1.TierSource_TIER_SOURCE_LATEST_USE:
 		return unlisted + "its tier is that of its latest request"
-	case c.source != adminv1.TierSource_TIER_SOURCE_REQUEST:
+	case c.source != adminv1.TierSource_TIER_SOURCE_REQUEST, c.isItem:
 		return ""
 	case c.isOrganization:
 		return "Sluice doesn't know the organization yet, so it can't check the ID or the given plan"

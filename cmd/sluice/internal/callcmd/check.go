@@ -197,7 +197,7 @@ func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) 
 		printLookupPending(w, d.RetryAfter)
 		return
 	}
-	rows := [][]string{{"remaining", fmt.Sprintf("%d of %d", d.Remaining, d.Limit)}}
+	rows := [][]string{{"remaining", remainingText(d)}}
 	for _, name := range meterNames(d) {
 		rows = append(rows, []string{name, meterText(d.Meters[name])})
 	}
@@ -226,6 +226,17 @@ func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) 
 		fmt.Fprintln(w)
 		cli.PrintTable(w, "", slices.Insert(windows, 0, []string{"window", "used", "remaining", "resets in"}))
 	}
+}
+
+// remainingText returns what is left of the tier's own windows.
+func remainingText(d client.Decision) string {
+	switch {
+	case d.Limit > 0:
+		return fmt.Sprintf("%d of %d", d.Remaining, d.Limit)
+	case slices.Contains([]client.Reason{client.KeyUnknown, client.KeyRevoked, client.LookupPending}, d.Reason):
+		return "-" // there is no tier
+	}
+	return notLimited
 }
 
 // boundaryText returns the end of a period, with seconds unless they are zero.

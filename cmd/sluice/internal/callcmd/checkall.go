@@ -77,7 +77,7 @@ func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision,
 	exactness := client.Exact
 	for i, one := range d.Each {
 		name := nameOf(requests, i)
-		rows = append(rows, []string{name, verdict(one.Allowed, one.Reason) + deniedBy(one), fmt.Sprintf("%d of %d", one.Remaining, one.Limit), health.Wait(one.Reset)})
+		rows = append(rows, []string{name, verdict(one.Allowed, one.Reason) + deniedBy(one), remainingText(one), health.Wait(one.Reset)})
 		for _, meter := range meterNames(one) {
 			rows = append(rows, []string{"  " + meter, "", meterText(one.Meters[meter]), health.Wait(one.Meters[meter].Reset)})
 		}

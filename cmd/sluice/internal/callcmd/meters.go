@@ -120,10 +120,15 @@ func metersToJSON(d client.Decision) map[string]meterJSON {
 // meterNames returns the names of the meters in d, sorted.
 func meterNames(d client.Decision) []string { return slices.Sorted(maps.Keys(d.Meters)) }
 
+const notLimited = "not limited"
+
 // meterText returns what is left of a meter.
 func meterText(m client.MeterState) string {
+	if m.Reason == client.NotInPlan {
+		return "not in the plan"
+	}
 	if m.Limit == 0 {
-		return "not limited"
+		return notLimited
 	}
 	return fmt.Sprintf("%d of %d", m.Remaining, m.Limit) + cli.TextUnless(m.Reserved == 0, fmt.Sprintf(" (%d reserved by leases)", m.Reserved))
 }

@@ -13,9 +13,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/timezone"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/admin/health"
 	"github.com/overten/sluice/server/envoyrules"
 )
 
@@ -41,8 +39,11 @@ func newPolicyCheck() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE",
 		Short: "Validate a policy file and show its tiers",
-		Long: `Check validates a policy file and shows its tiers. If the file is invalid, check lists each problem
-with its line number and exits with 2. Add --key to see the limits of one API key.
+		Long: `Check validates a policy file and shows the limits of each tier. If the file is invalid, check lists
+each problem with its line number and exits with 2.
+
+Add --key to see the limits of one API key, and whether each comes from its tier, its organization,
+its lookup or its entry in the policy.
 
 If the policy's key_lookup applies to that key, check sends the key's hash to your application and
 shows the response. If the policy has a changes_url, check polls that feed too. It exits with 2 if a
@@ -202,31 +203,6 @@ type callLimitsJSON struct {
 	Meters     map[string]limitJSON `json:"meters,omitzero"` // nil: any name, within the bounds above
 }
 
-// tierJSON is a tier of a policyJSON.
-type tierJSON struct {
-	Name       string      `json:"name"`
-	Windows    []limitJSON `json:"windows"`
-	Concurrent uint32      `json:"concurrent"`
-	MaxBody    int64       `json:"max_body_bytes,omitempty"`
-	Shadow     bool        `json:"shadow,omitempty"`
-	AnyKey     bool        `json:"any_key,omitempty"`
-
-	TimeZone string                 `json:"time_zone,omitempty"`
-	Meters   map[string][]limitJSON `json:"meters,omitempty"`
-}
-
-// limitJSON is a window of a tier: so many units per so many milliseconds.
-type limitJSON struct {
-	Limit    uint32 `json:"limit"`
-	PerMS    int64  `json:"per_ms"`
-	Calendar string `json:"calendar,omitempty"` // "": it is no calendar window
-	cli.KindJSON
-}
-
-func limitToJSON(w limiter.Window, kind limiter.Kind) limitJSON {
-	return limitJSON{w.Limit, w.Per.Milliseconds(), health.Calendar(w), cli.KindToJSON(kind)}
-}
-
 // policyToJSON returns p as `policy check -o json` prints it. It has the number of keys in the directory, not the
 // keys.
 func policyToJSON(p *policy.Policy) policyJSON {
@@ -246,28 +222,11 @@ func policyToJSON(p *policy.Policy) policyJSON {
 		}
 	}
 	for _, t := range p.Tiers() {
-		tier := tierToJSON(t)
+		tier := tierToJSON(p, t)
 		tier.AnyKey = p.AcceptsAnyKey(t.Name())
 		out.Tiers = append(out.Tiers, tier)
 	}
 	return out
-}
-
-// tierToJSON returns t with its meters as `policy check -o json` prints it. t must not be nil.
-func tierToJSON(t *limiter.Tier) tierJSON {
-	tier := tierJSON{Name: t.Name(), Concurrent: t.Concurrent(), MaxBody: t.MaxBody(), Shadow: t.Shadow(), Windows: limitsToJSON(t)}
-	tier.TimeZone, tier.Meters = timezone.Name(t.Zone()), make(map[string][]limitJSON)
-	for _, m := range t.Meters() {
-		tier.Meters[m.MeterName()] = limitsToJSON(m)
-	}
-	return tier
-}
-
-func limitsToJSON(t *limiter.Tier) (all []limitJSON) {
-	for _, w := range t.Windows() {
-		all = append(all, limitToJSON(w, t.KindOf(w)))
-	}
-	return all
 }
 
 // suspendedOrganizations returns the names of the organizations in p that are not active.
@@ -295,20 +254,7 @@ func printOrganizations(w io.Writer, p *policy.Policy) {
 // printPolicy writes a table of the tiers of p to w. Below it follow what happens to keys that the directory does not list, which
 // limits calls may bring, warnings, and the fingerprint.
 func printPolicy(w io.Writer, p *policy.Policy) {
-	rows := [][]string{{"tier", "windows", "runs", "max body"}}
-	for _, tier := range p.Tiers() {
-		name := tier.Name() + cli.TextUnless(tier != p.DefaultTier(), " (default)") + cli.TextUnless(!tier.Shadow(), " (shadow)")
-		name += cli.TextUnless(!p.AcceptsAnyKey(tier.Name()), " (any key)")
-		body := "any"
-		if n := tier.MaxBody(); n > 0 {
-			body = fmt.Sprintf("%d bytes", n)
-		}
-		rows = append(rows, []string{name, windowsText(tier), fmt.Sprint(tier.Concurrent()), body})
-		for _, m := range tier.Meters() {
-			rows = append(rows, []string{"", windowsText(m), "", ""})
-		}
-	}
-	cli.PrintTable(w, "", rows)
+	printTiers(w, p)
 	unknown := "given the tier that the request names, or the default tier"
 	switch {
 	case p.RequireKnownKeys():

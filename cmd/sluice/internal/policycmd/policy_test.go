@@ -11,14 +11,14 @@ import (
 )
 
 func TestPolicyCheckShowsRenewalDays(t *testing.T) {
-	text := "tiers:\n  free: {windows: [{limit: 10, per: calendar_day}]}\n  pro: {windows: [{limit: 60}], meters: {tokens: [{limit: 9, per: calendar_month}]}}\n" +
+	text := "tiers:\n  free: {windows: [{limit: 10, per: calendar_day}], meters: {tokens: none}}\n  pro: {windows: [{limit: 60}], meters: {tokens: [{limit: 9, per: calendar_month}]}}\n" +
 		"organizations: {acme: {tier: pro, renews_on: 5}, small: {tier: free, renews_on: 6}}\nkeys:\n" +
 		"- {sha256: " + policy.HashKey("gold") + ", tier: pro, renews_on: 17, organization: acme}\n" +
 		"- {sha256: " + policy.HashKey("daily") + ", tier: free, renews_on: 3}\n" +
 		"- {sha256: " + policy.HashKey("own") + ", tier: free, renews_on: 3, windows: [{limit: 5, per: calendar_month}]}\n"
 	_, out, _ := checkText(t, text, "--key", "gold")
-	clitest.WantAll(t, out, "tier pro limits", "9 tokens per calendar_month renews on day 17 of the month shared", "renews on day 5 of the month",
-		"warning: organizations.small.renews_on, keys[1].renews_on: renews_on has no effect")
+	clitest.WantAll(t, out, "tier pro, from its entry limits", "9 tokens per calendar_month from the tier", "renews on day 17 of the month from its entry member", "renews on day 5 of the month",
+		"warning: keys[1].renews_on: renews_on has no effect")
 	_, out, _ = checkText(t, text, "--key", "gold", "-o", "json")
 	clitest.WantAll(t, out, `"per_ms": 86400000, "calendar": "calendar_day"`, `"renews_on": 17, "organization_renews_on": 5`)
 }

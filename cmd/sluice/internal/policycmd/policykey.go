@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,15 +42,21 @@ type policyKeyJSON struct {
 	// The monthly limits that the application has set. Tier and OrganizationTier already have them.
 	Quota             map[string]uint32 `json:"quota,omitempty"`
 	OrganizationQuota map[string]uint32 `json:"organization_quota,omitempty"`
+
+	Sources  *sourcesJSON `json:"sources,omitempty"` // nil: the key has no tier
+	Warnings []string     `json:"warnings,omitempty"`
 }
 
 // A checkedKey is what the policy or the application says of a key.
 type checkedKey struct {
 	policy.Resolution
+	policy *policy.Policy
 	name   string
 	lookup *keyLookupResult // nil: the policy has no key_lookup
 
-	blockedByApplication bool // the key is listed, and the application has a more severe status
+	application          account.Plan // what the lookup has returned; zero if there was none
+	listsOrganization    bool         // the key's entry names its organization
+	blockedByApplication bool         // the key is listed, and the application has a more severe status
 }
 
 // isUnverified reports whether the key has no status. A listed key keeps its own if its lookup fails.
@@ -61,7 +68,7 @@ func (k *checkedKey) isUnverified() bool {
 // A failed lookup is part of the result, and no error.
 func checkKey(ctx context.Context, p *policy.Policy, key string) (checkedKey, error) {
 	r, err := resolveKey(p, key)
-	k := checkedKey{Resolution: r, name: p.KeyName(r.SHA256)}
+	k := checkedKey{Resolution: r, policy: p, name: p.KeyName(r.SHA256), listsOrganization: r.Organization != nil}
 	switch l := p.KeyLookup(); {
 	case err != nil || l == nil:
 	case r.LookUp:
@@ -102,15 +109,15 @@ func resolveKey(p *policy.Policy, key string) (policy.Resolution, error) {
 // policyKeyToJSON returns r as `policy check -o json` prints it.
 func policyKeyToJSON(r checkedKey) *policyKeyJSON {
 	out := &policyKeyJSON{Listed: r.Known, Status: cli.TextUnless(r.isUnverified(), r.Status.String()), OwnLimits: r.OwnLimits(), Name: r.name, Lookup: r.lookup}
-	out.OrganizationOnly = r.OrganizationOnly
+	out.OrganizationOnly, out.Sources, out.Warnings = r.OrganizationOnly, r.sources(), aboveOrganization(r.policy, &r.Resolution)
 	if r.Tier != nil {
-		out.Tier, out.RenewsOn = new(tierToJSON(r.Tier)), health.RenewalDay(r.Tier)
-		out.Quota = account.AppliedQuota(r.Tier)
+		out.Tier, out.RenewsOn = new(tierToJSON(r.policy, r.Tier)), health.RenewalDay(r.Tier)
+		out.Quota, out.Tier.MaxBody = account.AppliedQuota(r.Tier), r.maxBody()
 	}
 	if o := r.Organization; o != nil {
 		out.Organization, out.OrganizationName, out.OrganizationStatus = o.Name, o.DisplayName, o.Status.String()
 		if o.Tier != nil {
-			out.OrganizationTier, out.OrganizationRenewsOn = new(tierToJSON(o.Tier)), health.RenewalDay(o.Tier)
+			out.OrganizationTier, out.OrganizationRenewsOn = new(tierToJSON(r.policy, o.Tier)), health.RenewalDay(o.Tier)
 			out.OrganizationQuota = account.AppliedQuota(o.Tier)
 		}
 	}
@@ -124,25 +131,35 @@ func printPolicyKey(w io.Writer, r checkedKey) {
 		fmt.Fprintf(w, "name    %s\n", r.name)
 	}
 	fmt.Fprintf(w, "key     %s\n", r.statusText())
+	s := r.sources()
 	switch {
-	case r.Tier == nil:
+	case s == nil:
 	case r.OrganizationOnly:
 		fmt.Fprintf(w, "tier    %s%s, from its organization: the key has no limits of its own\n", r.Tier.Name(), cli.TextUnless(!r.Tier.Shadow(), cli.AsShadow))
 	default:
-		fmt.Fprintf(w, "tier    %s%s%s\n", r.Tier.Name(), cli.TextUnless(!r.OwnLimits(), cli.WithOwnLimits), cli.TextUnless(!r.Tier.Shadow(), cli.AsShadow))
-		fmt.Fprintf(w, "limits  %s; %d runs\n", windowsText(r.Tier), r.Tier.Concurrent())
-		printMeters(w, r.Tier)
-		printRenewal(w, r.Tier)
+		fmt.Fprintf(w, "tier    %s%s, %s\n", r.Tier.Name(), cli.TextUnless(!r.Tier.Shadow(), cli.AsShadow), s.Tier.text())
+		fmt.Fprint(w, cli.Table("", r.limitRows(s)))
 		printQuota(w, r.Tier)
 	}
-	if o := r.Organization; o != nil && o.Tier != nil {
-		fmt.Fprintf(w, "shared  %s; %d runs, for all keys of the organization %s\n", windowsText(o.Tier), o.Tier.Concurrent(),
-			o.Name+cli.TextUnless(o.DisplayName == "", " ("+o.DisplayName+")"))
-		printMeters(w, o.Tier)
-		printRenewal(w, o.Tier)
-		printQuota(w, o.Tier)
+	if o := r.Organization; s != nil && o != nil && o.Tier != nil {
+		fmt.Fprintf(w, "member  of the organization %s, %s\n", o.Name+cli.TextUnless(o.DisplayName == "", " ("+o.DisplayName+")"), s.Organization.text())
+		printShared(w, r.policy, o.Tier)
+	}
+	for _, warning := range aboveOrganization(r.policy, &r.Resolution) {
+		fmt.Fprintf(w, "warning %s\n", warning)
 	}
 	r.lookup.print(w)
+}
+
+// printShared writes the limits of an organization with this tier.
+func printShared(w io.Writer, p *policy.Policy, t *limiter.Tier) {
+	fmt.Fprintf(w, "shared  %s, for all keys of the organization\n", windowsText(t))
+	for _, name := range meterNames(p, t) {
+		fmt.Fprintf(w, "        %s\n", meterText(t, name))
+	}
+	fmt.Fprintf(w, "        runs: %s\n", runsText(t))
+	printRenewal(w, t)
+	printQuota(w, t)
 }
 
 // statusText says who knows the key, and whether it may be used.
@@ -174,31 +191,6 @@ func (k *checkedKey) statusText() string {
 		return "not listed: requests must name its tier"
 	}
 	return "not listed: it gets the default tier, unless a request names another tier"
-}
-
-// windowsText returns the windows of t in the order of the file.
-func windowsText(t *limiter.Tier) string {
-	var windows []string
-	for _, w := range t.Windows() {
-		windows = append(windows, windowText(t, w))
-	}
-	return strings.Join(windows, ", ")
-}
-
-// windowText returns w, which is a window of t.
-func windowText(t *limiter.Tier, w limiter.Window) string {
-	text := cli.MeterWindowText(t.MeterName(), w, t.KindOf(w))
-	if (w.IsCalendar() || t.Kind().Fixed) && t.Zone() != nil {
-		text += " (" + t.Zone().String() + ")"
-	}
-	return text
-}
-
-// printMeters writes an indented line for each meter of t.
-func printMeters(w io.Writer, t *limiter.Tier) {
-	for _, m := range t.Meters() {
-		fmt.Fprintf(w, "        %s\n", windowsText(m))
-	}
 }
 
 // printRenewal writes an indented line with the renewal day of t, if it has one.
@@ -243,7 +235,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 	for _, tier := range p.Tiers() {
 		for _, t := range append([]*limiter.Tier{tier}, tier.Meters()...) {
 			for i, w := range t.Windows() {
-				if tighter, found := tighterWindow(t, i); found {
+				if tighter, found := tighterWindow(t, i); found && !w.IsPlaceholder() && !tighter.IsPlaceholder() {
 					all = append(all, fmt.Sprintf("tier %s: %s never denies a request, because %s is reached first",
 						t.Name(), windowText(t, w), windowText(t, tighter)))
 				}
@@ -257,7 +249,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 	}
 	all = append(all, fieldWarnings(p.UnusedRenewalDays(),
 		"renews_on has no effect, because it applies to no calendar_month window. For a key that shares its organization's plan, set it on the organization")...)
-	all = append(all, timeZoneWarnings(p)...)
+	all = slices.Concat(all, placeholderWarnings(p), organizationWarnings(p), timeZoneWarnings(p))
 	all = append(all, keyLookupWarnings(p.KeyLookup())...)
 	for _, nothing := range []string{"", "\n", "\r\n"} {
 		if r, err := p.Resolve(nothing, ""); err == nil && r.Known {

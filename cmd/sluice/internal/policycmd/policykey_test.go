@@ -21,16 +21,17 @@ func checkText(t *testing.T, text string, args ...string) (code int, out, stderr
 }
 
 func TestPolicyCheckExplainsAKey(t *testing.T) {
-	const tiers = "tiers:\n  free: {windows: [{limit: 10}]}\n  pro: {windows: [{limit: 60}], concurrent: 5}\n  trial: {windows: [{limit: 20}], shadow: true}\n"
+	const tiers = "tiers:\n  free: {windows: [{limit: 10}], concurrent: none}\n  pro: {windows: [{limit: 60}], concurrent: 5}\n  trial: {windows: [{limit: 20}], shadow: true, concurrent: none}\n"
 	list := tiers + "default_tier: free\norganizations: {acme: {tier: pro}}\nkeys:\n" +
 		"- {sha256: " + policy.HashKey("gold") + ", tier: pro, windows: [{limit: 90, per: 1s}], organization: acme}\n" +
 		"- {sha256: " + policy.HashKey("banned") + ", status: revoked}\n" +
 		"- {sha256: " + policy.HashKey("tried") + ", tier: trial}\n"
 	for _, c := range []struct{ text, key, want string }{
-		{list, "gold", "key     listed\ntier    pro, with custom limits for this key\nlimits  90 per 1s; 5 runs\nshared  60 per 1m; 5 runs, for all keys of the organization acme\n\ntier "},
-		{list, "banned", "key     revoked: all its requests are denied\ntier    free\n"},
-		{list, "tried", "key     listed\ntier    trial (shadow: limits are not enforced)\n"},
-		{list, "other", "key     not listed: it gets the default tier, unless a request names another tier\ntier    free\n"},
+		{list, "gold", "key     listed\ntier    pro, from its entry\nlimits  90 per 1s  from its entry\n        runs: 5    from the tier\n" +
+			"member  of the organization acme, from its entry\nshared  60 per 1m, for all keys of the organization\n        runs: 5\nwarning \"90 per 1s\" is above"},
+		{list, "banned", "key     revoked: all its requests are denied\ntier    free, by default\n"},
+		{list, "tried", "key     listed\ntier    trial (shadow: limits are not enforced), from its entry\n"},
+		{list, "other", "key     not listed: it gets the default tier, unless a request names another tier\ntier    free, by default\n"},
 		{list + "require_known_keys: true\n", "other", "key     not listed: all its requests are denied\n\ntier "},
 		{tiers, "other", "key     not listed: requests must name its tier\n\ntier "},
 	} {

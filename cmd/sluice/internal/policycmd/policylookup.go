@@ -132,11 +132,11 @@ func (k *checkedKey) ask(ctx context.Context, p *policy.Policy) {
 	} else if r.Status == policy.Unknown {
 		k.lookup.Outcome = lookupUnknown
 	}
-	if k.Known {
-		k.addLookup(r.Plan())
+	if k.application = r.Plan(); k.Known {
+		k.addLookup(k.application)
 		return
 	}
-	k.Tier, k.Status, k.name = r.Tier, r.Status, r.Name
+	k.Tier, k.Status, k.name, k.RenewsOn = r.Tier, r.Status, r.Name, k.application.RenewsOn
 	if r.Organization.Name != "" {
 		k.Organization, k.OrganizationOnly = &r.Organization, r.OrganizationOnly
 	}

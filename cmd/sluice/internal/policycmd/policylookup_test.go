@@ -23,7 +23,7 @@ func lookupPolicy(t *testing.T) (*lookuptest.App, string) {
 	if err := os.WriteFile(token, []byte("secret-token-0123456789\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return app, "tiers: {free: {windows: [{limit: 10}]}, pro: {windows: [{limit: 60}], concurrent: 5}}\ndefault_tier: free\n" +
+	return app, "tiers: {free: {windows: [{limit: 10}], concurrent: none}, pro: {windows: [{limit: 60}], concurrent: 5}}\ndefault_tier: free\n" +
 		"organizations: {late: {tier: pro, status: suspended}}\n" +
 		"keys: [{sha256: " + policy.HashKey("sk_secret_listed") + "}]\n" +
 		"key_lookup: {url: '" + server.URL + "/keys?code=secret', prefixes: [sk_], token_file: '" + token + "'}\n"
@@ -37,17 +37,17 @@ func TestPolicyCheckShowsWhatTheApplicationAnswers(t *testing.T) {
 		want                string
 	}{
 		{"sk_secret", `{"tier": "pro", "name": "CI", "organization": {"id": "o1", "name": "Acme", "tier": "free"}}`, lookupFound, 0,
-			"name    CI\nkey     active, according to the application\ntier    pro\nlimits  60 per 1m; 5 runs\n" +
-				"shared  10 per 1m; 0 runs, for all keys of the organization o1 (Acme)\n"},
+			"name    CI\nkey     active, according to the application\ntier    pro, from the lookup\nlimits  60 per 1m  from the tier\n        runs: 5    from the tier\n" +
+				"member  of the organization o1 (Acme), from the lookup\nshared  10 per 1m, for all keys of the organization\n        runs: none\n"},
 		{"sk_secret", `{"organization": {"id": "o1", "tier": "pro"}}`, lookupFound, 0,
-			"tier    pro, from its organization: the key has no limits of its own\nshared  60 per 1m; 5 runs, for all keys of the organization o1\n"},
+			"tier    pro, from its organization: the key has no limits of its own\nmember  of the organization o1, from the lookup\nshared  60 per 1m,"},
 		{"sk_secret", `{"status": "revoked", "organization": {"id": "o1"}}`, lookupFound, 0, "key     revoked: nodes and gateways deny it once"},
 		{"sk_secret", `{"tier": "pro", "organization": {"id": "late"}}`, lookupFound, 0, "suspended with its organization late"},
 		{"sk_secret", `{"tier": "pro", "staus": "revoked"}`, lookupFound, 0, "ignored staus:"},
 		{"sk_secret", `{"tier": "gold"}`, lookupInvalid, cli.ExitFailed, "invalid: tier: the policy has no tier gold"},
 		{"sk_secret", "", lookupUnknown, 0, "unknown to the application"},
 		{"sk_secret", `{"tier": "pro", "status": "terminated"}`, lookupInvalid, cli.ExitFailed, "invalid: status: Sluice doesn't know terminated"},
-		{"sk_secret_listed", `{"tier": "pro"}`, lookupFound, 0, "key     listed\ntier    free\n"},
+		{"sk_secret_listed", `{"tier": "pro"}`, lookupFound, 0, "key     listed\ntier    pro, from the lookup\n"},
 		{"sk_secret_listed", `{"status": "active"}`, lookupFound, 0, "key     listed\n"},
 		{"sk_secret_listed", "", lookupUnknown, 0, "key     listed\n"},
 		{"sk_secret_listed", `{"status": "revoked"}`, lookupFound, 0, "key     listed, but revoked in the application"},
@@ -135,10 +135,11 @@ func TestPolicyCheckWarnsIfOnlyOneURLUsesTLS(t *testing.T) {
 
 func TestPolicyCheckShowsTheQuota(t *testing.T) {
 	app, text := lookupPolicy(t)
-	text = strings.Replace(text, "tiers: {", "tiers: {month: {windows: [{limit: 100, per: calendar_month}], meters: {tokens: [{limit: 7, per: calendar_month}]}}, ", 1)
+	text = strings.ReplaceAll(text, "concurrent:", "meters: {tokens: none}, concurrent:")
+	text = strings.Replace(text, "tiers: {", "tiers: {month: {concurrent: 1, windows: [{limit: 100, per: calendar_month}], meters: {tokens: [{limit: 7, per: calendar_month}]}}, ", 1)
 	app.Set("sk_a", `{"tier": "month", "quota": {"tokens": 9}, "organization": {"id": "o", "tier": "month", "quota": {"requests": 150}}}`)
 	_, out, stderr := checkText(t, text, "--key", "sk_a")
-	for _, want := range []string{"quota   9 tokens a month, from the application, instead of the tier's 7\nshared  150 ", "quota   150 requests a month"} {
+	for _, want := range []string{"quota   9 tokens a month, from the application, instead of the tier's 7\nmember ", "shared  150 ", "quota   150 requests a month"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%s%s\nwant %s", stderr, out, want)
 		}

@@ -99,7 +99,7 @@ func TestCustomerInTierWithAnyKeyKeepsItsQuota(t *testing.T) {
 func TestItemsAndLocksOfLookedUpCustomers(t *testing.T) {
 	const tiers = `
 tiers:
-  key:     {windows: [{limit: 100, per: 1s}]}
+  key:     {windows: [{limit: 100, per: 1s}], meters: {lockout: unlimited}}
   company: {windows: [{limit: 3, per: 1s}], meters: {lockout: [{limit: 1, per: 30s}]}}
   item:    {any_key: true, windows: [{limit: 2, per: 1h}]}
 key_lookup: {url: APP}

@@ -45,7 +45,7 @@ func TestConcurrentCallersExceedNoLimitAndDenialsCostNothing(t *testing.T) {
 	const tiers = `
 tiers:
   key:     {windows: [{limit: 90, per: 1h}], concurrent: 1000, meters: {calls: [{limit: 1000, per: calendar_month}]}}
-  company: {windows: [{limit: 300, per: 1h}], concurrent: 1000}
+  company: {windows: [{limit: 300, per: 1h}], concurrent: 1000, meters: {calls: unlimited}}
   item:    {any_key: true, windows: [{limit: 40, per: 1h}]}
   address: {any_key: true, windows: [{limit: 120, per: 1h}], concurrent: 1000}
 require_known_keys: true
@@ -165,7 +165,7 @@ const floodTiers = `
 tiers:
   large: {windows: [{limit: 1000000, per: 1h}], concurrent: 100}
   small: {windows: [{limit: 3, per: 1h}], concurrent: 100}
-  item:  {windows: [{limit: 2, per: 1h}]}
+  item:  {windows: [{limit: 2, per: 1h}], concurrent: none}
   visitors: {any_key: true, windows: [{limit: 1000}, {limit: 2, per: 1h}]}
 default_tier: small
 organizations: {acme: {tier: small}}
@@ -280,7 +280,7 @@ func TestLockThatIsShorterThanTheWindow(t *testing.T) {
 	const tiers = `
 tiers:
   short: {windows: [{limit: 3, per: 4s}], meters: {lockout: [{limit: 1, per: 3s}]}}
-  roomy: {windows: [{limit: 100, per: 4s}]}
+  roomy: {windows: [{limit: 100, per: 4s}], meters: {lockout: unlimited}}
 default_tier: short
 organizations: {own: {tier: roomy}, limiting: {tier: short}, shared: {tier: short}}
 keys:

@@ -52,7 +52,7 @@ func runSnippets(t *testing.T, text string, test func(*site)) {
 	onSite(t, files["policy.yaml"], files["gateway.yaml"], func(s *site) {
 		cfg, err := config.Open(filepath.Join(s.dir, "gateway.yaml")).Load()
 		s.must(err)
-		for _, mistake := range cfg.Mistakes() {
+		for _, mistake := range append(cfg.Unusable(), cfg.Mistakes()...) {
 			s.t.Errorf("sluice gateway check would warn: %+v", mistake)
 		}
 		test(s)

@@ -63,7 +63,7 @@ tiers:
   monthly: {windows: [{limit: 4, per: calendar_month}], concurrent: 2, meters: {tokens: [{limit: 1000, per: calendar_month}]}}
   tight:   {windows: [{limit: 2}], concurrent: 1, meters: {tokens: [{limit: 500}]}}
   roomy:   {windows: [{limit: 100, per: 1h}], concurrent: 10, meters: {tokens: [{limit: 10000, per: 1h}]}}
-  crowd:   {windows: [{limit: 100000}]} # for the one address that all customers' wrong keys come from
+  crowd:   {windows: [{limit: 100000}], any_key: true} # for the one address that all customers' wrong keys come from
 `
 
 // Every story starts 150.5 s before the end of a month. Headers are rounded up to whole seconds, so
