@@ -89,7 +89,7 @@ const (
 	CallsFailing          Kind = "calls_failing"          // Note: Calls name a tier, a meter or limits that the policy doesn't have or allow. See docs/troubleshooting.md#policy-errors.
 	UsageUncounted        Kind = "usage_uncounted"        // Note: A node of an earlier release doesn't fully count a gateway's or Envoy's requests.
 	OrganizationUncounted Kind = "organization_uncounted" // Note: A node of an earlier release counts keys without their organizations.
-	CallerMistake         Kind = "caller_mistake"         // Note: A part of a caller's requests is ignored or adjusted.
+	CallerMistake         Kind = "caller_mistake"         // Note: A part of a caller's requests is ignored, adjusted or rejected.
 	InternalError         Kind = "internal_error"         // Note: Calls hit a bug in Sluice.
 	NodeRejected          Kind = "node_rejected"          // Note: This node rejected a connection from another node.
 	AcceptFailing         Kind = "accept_failing"         // Note: A port can't accept connections, usually because there are too many open files.

@@ -9,5 +9,5 @@ func (s *Service) ReportBug() {
 	s.Recent.Report(diagnosis.InternalError, "a call failed with an internal error. Please report this bug, with the error in the node's log")
 }
 
-// ReportMistake reports that a part of a request was ignored or adjusted.
+// ReportMistake reports that a part of a request was ignored, adjusted or rejected.
 func (s *Service) ReportMistake(text string) { s.Recent.Report(diagnosis.CallerMistake, text) }

@@ -150,11 +150,14 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 	if keyname.IsAddress(key) {
 		a.item.Key = keyOfAddress(a.item.Key, query.Get("address") == "1")
 	}
-	if err := a.readUnits(r.Header); err != nil {
-		s.warn(r, &s.badUnits, "rejecting /v1/auth requests: "+err.Error())
-		return a, err
+	err := a.readUnits(r.Header)
+	if err == nil {
+		err = s.checkTrust(&a.item)
 	}
-	return a, s.checkTrust(r, &a.item)
+	if err != nil { // only the gateway's clients see the response
+		s.warn(r, &s.badUnits, "rejecting /v1/auth requests: "+err.Error())
+	}
+	return a, err
 }
 
 // readUnits sets the tier, the cost and the meters that the headers name.

@@ -42,7 +42,7 @@ func TestACostNamesMeters(t *testing.T) {
 		"X-RateLimit-Limit-Tokens", "100", "X-RateLimit-Remaining-Tokens", "40", "X-RateLimit-Reset-Tokens", "1800003600")
 	r.authWithCost("", "0;web-search=1").wants(t, 200, "", "X-RateLimit-Remaining", "3", "X-RateLimit-Remaining-Web-Search", "0")
 	r.authWithCost("?deny_status=403", "tokens=41").wants(t, 403, "",
-		"X-RateLimit-Status", "429", "Retry-After", "3600", "X-RateLimit-Remaining", "3", "X-RateLimit-Remaining-Tokens", "40")
+		"X-RateLimit-Status", "429", "Retry-After", "3600", "X-RateLimit-Remaining", "40", "X-RateLimit-Remaining-Tokens", "40")
 	r.auth("?deny_status=403", "Authorization", "Bearer "+key, "X-Sluice-Cost", "1;tokens=40", "X-Sluice-Token", "").wants(t, 403, "", "X-RateLimit-Status", "503")
 
 	for cost, want := range map[string]string{

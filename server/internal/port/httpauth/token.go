@@ -1,7 +1,7 @@
 package httpauth
 
 import (
-	"errors"
+	"fmt"
 	"log/slog"
 	mathrand "math/rand/v2"
 	"net/http"
@@ -75,7 +75,7 @@ func (s *Server) refuseGateway(w http.ResponseWriter, r *http.Request) {
 // client may have sent to escape its limit. Any other cost can only hurt its sender.
 //
 // The error is a denial with status 400, so no gateway takes it for an outage and fails open.
-func (s *Server) checkTrust(r *http.Request, item *decide.Item) error {
+func (s *Server) checkTrust(item *decide.Item) error {
 	var what string
 	switch {
 	case s.Tokens != nil:
@@ -87,7 +87,5 @@ func (s *Server) checkTrust(r *http.Request, item *decide.Item) error {
 	default:
 		return nil
 	}
-	message := what + " needs a token: start the nodes with --http-token-file, and make the gateway send " + TokenHeader
-	s.warn(r, &s.badUnits, "rejecting /v1/auth requests: "+message)
-	return errors.New(message)
+	return fmt.Errorf("%s needs a token: start the nodes with --http-token-file, and make the gateway send %s", what, TokenHeader)
 }
