@@ -19,7 +19,9 @@
 //   - The directory is the list keys of the file. It has the SHA-256 of each key, never the key itself.
 //   - The status of a key is active, suspended or revoked. Only an active key is decided by its tier.
 //   - A meter is a further count of a key, such as its tokens. A tier or a key gives it windows, and calls name it.
-//   - An override is a tier for a single key: that of its entry, with the windows, the concurrency or the meters that the entry gives.
+//   - A plan is a tier without any_key. If one plan has a meter or a concurrency limit, all must say what they allow.
+//   - A layer is one source of a key's plan. [ResolveLayers] combines them, and each changes only what it names.
+//   - An override has the windows, the concurrency or the meters that an entry gives a single key.
 //   - Call limits are limits that a call brings in the place of a tier's name, as "=60/1m". call_limits in the file allows
 //     them. See [ParseCallLimits].
 //   - A variant tells the overrides of one tier apart, so that nodes can name them to each other.

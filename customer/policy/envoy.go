@@ -4,8 +4,8 @@ import (
 	"strings"
 )
 
-// Envoy has the settings for Envoy's rate limit service. Except for APIKeyBudgets, they apply to
-// domains that have rules in the format of envoyproxy/ratelimit.
+// Envoy has the settings for Envoy's rate limit service. They apply to domains that have rules in the
+// format of envoyproxy/ratelimit.
 type Envoy struct {
 	// Charges are the rules on which each hit counts, also that of a request that is denied, and from which negative hits take
 	// units back. They are for what Envoy reports when a stream is over.
@@ -16,9 +16,8 @@ type Envoy struct {
 	MergeDomains bool
 	// Headers names the headers of answers. nil: they have those of Sluice.
 	Headers *EnvoyHeaders
-	// APIKeyBudgets lets the hits of an api_key descriptor take what is left of the key's limit if
-	// they don't fit, and the key was recently allowed a descriptor with a cost of 0 or 1.
-	APIKeyBudgets bool
+
+	apiKeyBudgets bool // it only changes the fingerprint
 }
 
 // An EnvoyRule names a rule: its domain, and its keys and values as metrics show them, as path_/cart*.user.
@@ -36,7 +35,7 @@ func (p *Policy) Envoy() Envoy { return p.envoy }
 
 // isZero reports whether the policy says nothing about Envoy.
 func (e *Envoy) isZero() bool {
-	return len(e.Charges) == 0 && !e.Together && !e.MergeDomains && e.Headers == nil && !e.APIKeyBudgets
+	return len(e.Charges) == 0 && !e.Together && !e.MergeDomains && e.Headers == nil && !e.apiKeyBudgets
 }
 
 // envoy reads f, the field envoy, and returns the zero Envoy if it is absent. The caller stores the result in the policy. If it
@@ -48,7 +47,7 @@ func (b *builder) envoy(f field) Envoy {
 		Together:      b.Bool(m.Get("together")),
 		MergeDomains:  b.Bool(m.Get("merge_domains")),
 		Headers:       b.envoyHeaders(m.Get("headers")),
-		APIKeyBudgets: b.alwaysOn(m.Get("api_key_budgets"), "the costs that Envoy reports always count"),
+		apiKeyBudgets: b.alwaysOn(m.Get("api_key_budgets"), "the costs that Envoy reports always count"),
 	}
 }
 
@@ -120,7 +119,7 @@ func (w fingerprintHash) envoy(e *Envoy) {
 		w.text(c.Domain)
 		w.text(c.Rule)
 	}
-	if e.APIKeyBudgets { // only then, so that older nodes compute the same fingerprint without it
+	if e.apiKeyBudgets { // only then, so that older nodes compute the same fingerprint without it
 		w.text("api_key_budgets")
 	}
 }

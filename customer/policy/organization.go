@@ -24,10 +24,6 @@ type Organization struct {
 	RenewsOn    uint8  // the billing day, which its keys have too unless they have their own; 0: none is set
 }
 
-// CountsOrganizations reports whether /v1/auth and Envoy's external authorization count a listed
-// key's requests for its organization too.
-func (p *Policy) CountsOrganizations() bool { return p.countOrganizations }
-
 // Organizations returns how many organizations the policy has.
 func (p *Policy) Organizations() int { return len(p.organizations) }
 
