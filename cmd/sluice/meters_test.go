@@ -77,7 +77,7 @@ func TestMeters(t *testing.T) {
 		c.says(0, ` std +2 \(tokens\) `, "top")
 		c.says(0, ` 900 \(90 %\) +1000 tokens per 1d\n`, "top", "--by", "used")
 		c.says(0, `\n60 per 1d +2 +58 .*\n2 search per 1d +1 +1 .*\n1000 tokens per 1d +900 +100 `, "inspect", "--key", "sk_a")
-		c.says(0, `tokens: this tier has no such meter`, "inspect", "--key", "sk_a", "--tier", "plain")
+		c.says(0, `tokens: unlimited in this tier`, "inspect", "--key", "sk_a", "--tier", "plain")
 		c.has("/metrics", "", `sluice_meter_denials_total{meter="tokens",tier="std"} 2`+"\n", `sluice_meter_units_total{kind="checked",meter="tokens",tier="std"} 900`+"\n")
 		c.says(0, `cleared \(tokens\)\n`, "reset", "--key", "sk_a", "--meter", "tokens")
 		c.says(0, `cleared \(requests, search\)\n`, "reset", "--key", "sk_a")
@@ -141,7 +141,7 @@ func TestMeters(t *testing.T) {
 	})
 	run("policy check", func(c *twoNodes) {
 		for output, want := range map[string]string{
-			"text": `(?s)limits .*\n +2 search per 1d\n +50 tokens per 1d\n.*\n +1000 tokens per 1d`,
+			"text": `(?s)limits .*\n +2 search per 1d +from the tier\n +50 tokens per 1d +from its entry\n.*\n +1000 tokens per 1d`,
 			"json": `(?s)"tokens": \[\s+\{\s+"limit": 1000,.*"tokens": \[\s+\{\s+"limit": 50,`,
 		} {
 			if _, out, _ := command(c.T, "", "policy", "check", c.policy, "--key", "sk_own", "-o", output); !regexp.MustCompile(want).MatchString(out) {

@@ -138,22 +138,22 @@ func TestCustomersByName(t *testing.T) {
 	sha := func(key string) string { return policy.HashKey(key)[:12] }
 
 	clitest.Fits(t, c.says(0, `\nMüller & Söhne +\w{12} +`+sha("sk_mueller")+` +small +2 `, "top"))
-	c.says(0, `requests\n- .* 6\nMüller & Söhne .* 5\n4711 .* 2\n`, "top", "--by", "requests")
+	c.says(0, `requests\n- .* 6\nMüller & Söhne .* 5\nAcme Holding \(organization\) .* 3\n4711 .* 2\n`, "top", "--by", "requests")
 	c.says(0, ` window\nMüller & Söhne .* 3 \(100 %\) +3 per 1d\n4711 .* 2 \(66 %\) +3 per 1d\n- .* 6 \(60 %\) +10 per 1d\n`, "top", "--by", "used")
-	c.says(0, `Acme Holding \(organization\) .* 1 \(10 %\)`, "top", "--by", "used")
+	c.says(0, `Acme Holding \(organization\) .* 3 \(30 %\)`, "top", "--by", "used")
 	c.says(0, `"report" +- +Twins +\w{12} `, "leases")
 	c.says(0, `"name": "Twins"`, "leases", "-o", "json")
 	var top admincmd.LimitedJSON
 	if err := json.Unmarshal([]byte(c.says(0, `"name": "4711"`, "top", "--by", "requests", "-o", "json")), &top); err != nil {
 		t.Fatal(err)
 	}
-	unlisted, quiet := top.Keys[0].Identity, top.Keys[2].Identity
+	unlisted, quiet := top.Keys[0].Identity, top.Keys[3].Identity
 
 	for _, by := range [][]string{{"--name", " 4711"}, {"--hash", sha("sk_quiet")}, {"--hash", quiet[:8]}, {"--key", "sk_quiet"}} {
 		c.says(0, `(?s)\n\nname +4711\nidentity +`+quiet+`.*tier +small\n.*3 per 1d +2 +1 `, append([]string{"inspect"}, by...)...)
 	}
 	c.says(0, `(?s)\n\nidentity +`+unlisted+`.*10 per 1d +6 `, "inspect", "--hash", unlisted[:12])
-	c.says(0, `(?s)\n\nname +Acme Holding \(organization\)\n.*10 per 1d +1 `, "inspect", "--name", "Acme Holding")
+	c.says(0, `(?s)\n\nname +Acme Holding \(organization\)\n.*10 per 1d +3 `, "inspect", "--name", "Acme Holding")
 
 	c.says(2, `--name: has 2 matches.*\n(  hash \w{16} \(Twins\), tier large\n){2}$`, "reset", "--name", "Twins")
 	c.says(2, `closest match is hash `+sha("sk_mueller")+`\w{4} \(Müller & Söhne\)`, "reset", "--name", "Mueller & Soehne")
