@@ -165,6 +165,9 @@ func show(d *sluicev1.Decision, reason sluicev1.Reason, subject sluicev1.Subject
 		status: http.StatusOK, limit: int(d.GetLimit()), left: int(d.GetRemaining()), reset: d.GetResetUnix(),
 		tokensLeft: int(d.GetMeters()[meter].GetRemaining()),
 	}
+	if m := d.GetMeters()[d.GetDeniedBy()]; m != nil { // the plain headers describe the limit that has denied
+		v.limit, v.left, v.reset = int(m.GetLimit()), int(m.GetRemaining()), m.GetResetUnix()
+	}
 	if reason == sluicev1.Reason_REASON_UNSPECIFIED {
 		return v
 	}

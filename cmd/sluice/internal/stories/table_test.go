@@ -327,7 +327,7 @@ var stories = []story{
 	{name: "use up the month's tokens", plan: "monthly", needs: leases, steps: []step{
 		send{kind: job, run: "a", want: passes{limit: 4, left: 3, reset: monthEnd, tokensLeft: 900}},
 		finish{run: "a", cost: 1, tokens: 1000},
-		send{kind: job, by: sibling, want: denied{by: thePlan, why: tokenQuota, limit: 4, left: 3, reset: monthEnd, retryAfter: 151, noRetry: true}},
+		send{kind: job, by: sibling, want: denied{by: thePlan, why: tokenQuota, limit: 1000, reset: monthEnd, retryAfter: 151, noRetry: true}},
 		send{want: passes{limit: 4, left: 2, reset: monthEnd}},
 		counts{plan: used{requests: 2, tokens: 1000}, key: used{requests: 2, tokens: 1000}},
 		wait(151 * time.Second),
