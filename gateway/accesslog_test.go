@@ -135,15 +135,17 @@ func TestTheAccessLogAddsUpToTheNodesCounts(t *testing.T) {
 		if len(all) != clients*each {
 			t.Errorf("%d lines for %d requests", len(all), clients*each)
 		}
+		// Nodes don't count a meter that is unlimited in a plan, but the log has its units.
+		compare := func(who, meter string, logged, counted uint32, unlimited bool) {
+			if unlimited && (logged == 0 || counted > 0) || !unlimited && logged != counted {
+				t.Errorf("%s: the log has %d %s, the node %d", who, logged, meter, counted)
+			}
+		}
 		for _, meter := range []string{"requests", "credits", "tokens", "search"} {
 			for _, key := range keys {
-				if got, want := sums[[2]string{policy.HashKey(key), meter}], r.used(t, key, "", meter); got != want {
-					t.Errorf("%s: the log has %d %s, the node %d", key, got, meter, want)
-				}
+				compare(key, meter, sums[[2]string{policy.HashKey(key), meter}], r.used(t, key, "", meter), meter == "search" && key != revoked)
 			}
-			if got, want := sums[[2]string{"acme", meter}], r.used(t, "acme", policy.OrganizationTier, meter); got != want {
-				t.Errorf("the organization: the log has %d %s, the node %d", got, meter, want)
-			}
+			compare("the organization", meter, sums[[2]string{"acme", meter}], r.used(t, "acme", policy.OrganizationTier, meter), meter == "tokens")
 		}
 	})
 }
@@ -194,7 +196,7 @@ func TestTheAccessLogNamesLookedUpCustomers(t *testing.T) {
 		lines := r.logAccess(t)
 		r.app.Set(customer, `{"tier": "pro", "name": "Acme", "organization": {"id": "org_17", "tier": "team"}}`)
 		r.request(t, "GET", "/search", customer, nil)
-		if l := lines()[0]; l.Customer != "Acme" || l.Organization != "org_17" || fmt.Sprint(l.Units, l.OrganizationUnits) != "map[requests:1 search:1] map[requests:1]" {
+		if l := lines()[0]; l.Customer != "Acme" || l.Organization != "org_17" || fmt.Sprint(l.Units, l.OrganizationUnits) != "map[requests:1 search:1] map[requests:1 search:1]" {
 			t.Error(l.text)
 		}
 	})

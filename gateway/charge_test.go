@@ -124,3 +124,15 @@ func TestGRPCErrorsAreFree(t *testing.T) {
 		r.wantUsed(t, free, "calls", 2)
 	})
 }
+
+func TestTheAccessLogHasTheUnitsOfUnlimitedMeters(t *testing.T) {
+	runInBubble(t, "unlimited and a placeholder", func(t *testing.T) {
+		r := newRig(t, files(t, `tiers: {t: {meters: {calls: unlimited, search: [{limit: 1000000000, per: 1s}]}}}`,
+			"routes: [{pattern: /, meters: {calls: 2, search: 3}}]"))
+		lines := r.logAccess(t)
+		r.wantStatus(t, http.StatusOK, "/", free)
+		if line := lines()[0]; line.Units["requests"] != 1 || line.Units["calls"] != 2 || line.Units["search"] != 3 {
+			t.Errorf("the access log has %s", line.text)
+		}
+	})
+}

@@ -11,7 +11,8 @@ import (
 
 // A Charge is what the nodes have counted for one key of a request.
 type Charge struct {
-	// Units has contract.Requests, and each meter of the request that the key's tier limits.
+	// Units has contract.Requests, and each meter of the request. That includes unlimited ones, which
+	// the nodes don't count, because people bill from these numbers.
 	Units map[string]uint32
 
 	uncounted bool // the key has a shadow tier, and the request would have been denied
@@ -34,9 +35,7 @@ func (v *Verdict) Charges(t *Ticket) (all []Charge) {
 		cost := *checks[i].Cost
 		c := Charge{Units: map[string]uint32{contract.Requests: cost}, uncounted: d.Shadow && v.WouldDeny != nil}
 		for name, units := range checks[i].Meters.All() {
-			if d.Meters[name].Limit > 0 {
-				c.Units[name] = units
-			}
+			c.Units[name] = units
 		}
 		if c.uncounted {
 			for name := range c.Units {
@@ -80,7 +79,7 @@ func (t *Ticket) Amend(charges []Charge, status int, err error) (confirmed bool)
 			c.Units[contract.Requests] = *t.cost
 		}
 		for name, units := range t.used {
-			if _, limited := c.Units[name]; limited && (i == 0 || t.also[i-1].Meters == client.Meters{}) {
+			if _, named := c.Units[name]; named && (i == 0 || t.also[i-1].Meters == client.Meters{}) {
 				c.Units[name] = units
 			}
 		}
