@@ -85,11 +85,11 @@ func (c *caller) verifyListed(in *request) {
 // the key's entry to it, so the plan is right even if their own lookup is late.
 func tierBelowEntry(plan, lookedUp *account.Plan) string {
 	if plan.Counts == account.SharedCount {
-		return plan.Tier.Ref()
+		return policy.LookupName(plan.Tier)
 	}
 	name := plan.Tier.Name()
 	if lookedUp.Counts != account.SharedCount {
-		name, _ = limiter.CutRenewalDay(lookedUp.Tier.Ref())
+		name, _ = limiter.CutRenewalDay(policy.LookupName(lookedUp.Tier))
 	}
 	if day := plan.Tier.RenewsOn(); day > 1 {
 		return name + "@" + strconv.Itoa(day)

@@ -167,3 +167,16 @@ func TestSettlementsDoNotWrapAround(t *testing.T) {
 		}
 	}
 }
+
+func TestAnExcludedMeterDeniesOnlyItsOwnRequests(t *testing.T) {
+	l := clienttest.New(t)
+	l.ExcludeMeter("k", "exports")
+	c := l.Client()
+	d, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Meters: client.Meter("exports", 1)})
+	if err != nil || d.Reason != client.NotInPlan || d.DeniedBy != "exports" || !d.Final() {
+		t.Errorf("with the meter: %+v, %v", d, err)
+	}
+	if d, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Meters: tokens(1)}); err != nil || !d.Allowed {
+		t.Errorf("with another one: %+v, %v", d, err)
+	}
+}

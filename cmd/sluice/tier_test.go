@@ -80,7 +80,7 @@ func TestAcquireWithLimits(t *testing.T) {
 			t.Errorf("%v: %d %s", args, code, stderr)
 		}
 	}
-	if code, stderr := acquire("--limit", "5/1m"); code != cli.ExitDenied || !strings.Contains(stderr, "0 of 0 runs in use: the key's concurrency limit is 0") {
+	if code, stderr := acquire("--limit", "5/1m"); code != cli.ExitDenied || !strings.Contains(stderr, "0 of 0 runs in use: the key's plan allows no runs") {
 		t.Errorf("without runs: %d %s", code, stderr)
 	}
 	if code, stderr := acquire("--runs", "1"); code != cli.ExitFailed || !strings.Contains(stderr, "--runs: needs --limit") {

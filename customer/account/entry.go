@@ -29,7 +29,7 @@ type Terms struct {
 func TermsOf(tier *limiter.Tier, status policy.Status, name string) Terms {
 	t := Terms{Status: status, Name: name}
 	if tier != nil {
-		t.Tier, t.Quota = tier.Ref(), tier.Quota()
+		t.Tier, t.Quota = policy.LookupName(tier), tier.Quota()
 	}
 	return t
 }
@@ -63,6 +63,17 @@ func OfEntry(p *policy.Policy, e *Entry) (Plan, error) {
 		plan.Tier, plan.RenewsOn, _ = policy.ResolveLayers(nil, plan.organization(), &lookedUp, nil)
 	}
 	return plan, nil
+}
+
+// OfLookup is OfEntry for an entry that comes from the application. Custom limits without a tier can't
+// say that a meter is unlimited or not sold, so they don't unlock one that the default tier lacks. That is
+// left to the organization if the key has one.
+func OfLookup(p *policy.Policy, e *Entry) (Plan, error) {
+	plan, err := OfEntry(p, e)
+	if plan.Organization.Tier = p.WithoutUnsold(plan.Organization.Tier); plan.Counts != BothCounts {
+		plan.Tier = p.WithoutUnsold(plan.Tier)
+	}
+	return plan, err
 }
 
 // Organization returns the organization that has these terms in the application. If p lists it, the

@@ -105,3 +105,29 @@ func TestCustomLimitsKeepMaxBody(t *testing.T) {
 		}
 	}
 }
+
+func TestCustomLimitsAloneUnlockNoMeter(t *testing.T) {
+	p, err := policy.Parse([]byte("{tiers: {free: {meters: {exports: none}}, pro: {meters: {exports: unlimited}}}, default_tier: free, call_limits: {}}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	terms := func(tier string) account.Terms { return account.Terms{Tier: tier, Status: policy.Active} }
+	for e, excluded := range map[account.Entry]bool{
+		{Key: terms("=7/1m")}:                                                  true,
+		{Key: terms("=7/1m;exports=1/1h")}:                                     false,
+		{Key: terms(policy.WithLimits("pro", "=7/1m"))}:                        false,
+		{Key: terms("=7/1m"), OrganizationID: "o", Organization: terms("pro")}: false,
+		{Key: terms(""), OrganizationID: "o", Organization: terms("=7/1m")}:    true,
+	} {
+		plan, err := account.OfLookup(p, &e)
+		if err != nil || plan.Tier.Excludes("exports") != excluded {
+			t.Fatalf("%+v: %v, want excluded: %v", e, err, excluded)
+		}
+		if atLeader, _ := p.ByRef(plan.Tier.Ref()); atLeader != plan.Tier {
+			t.Errorf("another node doesn't find %s", plan.Tier.Ref())
+		}
+		if _, err := p.OfLookup(policy.LookupName(plan.Tier)); err != nil {
+			t.Errorf("a gateway can't name %s: %v", plan.Tier.Ref(), err)
+		}
+	}
+}

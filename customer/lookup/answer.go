@@ -126,10 +126,10 @@ func (r *record) organizationTerms() account.Terms {
 	}
 }
 
-// resolve returns what the record means under the policy p. It fails as [account.OfEntry] does.
+// resolve returns what the record means under the policy p. It fails as [account.OfLookup] does.
 func (r *record) resolve(p *policy.Policy) (Answer, error) {
 	e := r.entry()
-	plan, err := account.OfEntry(p, &e)
+	plan, err := account.OfLookup(p, &e)
 	if err != nil {
 		return Answer{}, err
 	}

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -29,6 +30,15 @@ func CustomLimitsOf(t *limiter.Tier) string {
 	return ""
 }
 
+// LookupName returns the text by which [Policy.OfLookup] finds the tier of a looked-up key or organization,
+// with its renewal day. Nodes and gateways send it to each other.
+func LookupName(t *limiter.Tier) string {
+	if IsCallLimits(t.Name()) {
+		return t.Name() // whoever has looked the key up applies WithoutUnsold
+	}
+	return t.Ref()
+}
+
 // OfLookup is [Policy.OfCall] for a tier that a key lookup has returned. It also finds removed tiers, and
 // the results of [WithLimits].
 func (p *Policy) OfLookup(named string) (*limiter.Tier, error) {
@@ -55,6 +65,23 @@ func (p *Policy) OfLookup(named string) (*limiter.Tier, error) {
 		return nil, err
 	}
 	return t.RenewingOn(day), nil
+}
+
+// unsoldLayer is the layer of a result of [Policy.WithoutUnsold].
+const unsoldLayer = "unsold"
+
+// WithoutUnsold returns custom limits without a tier, t, with the meters excluded that the default tier
+// excludes and t doesn't name. It returns any other tier as it is. t may be nil.
+func (p *Policy) WithoutUnsold(t *limiter.Tier) *limiter.Tier {
+	if t == nil || p.defaultTier == nil || len(p.defaultTier.Excluded()) == 0 || !IsCallLimits(t.Name()) || t.Ref() != t.Name() {
+		return t
+	}
+	restricted, _ := p.parsed.get(t.Ref()+layerSeparator+unsoldLayer, func(string) (*limiter.Tier, error) {
+		return withLayer(t, unsoldLayer, func(spec *limiter.TierSpec) { // the result is valid, because t is
+			spec.Excluded = slices.DeleteFunc(slices.Clone(p.defaultTier.Excluded()), func(name string) bool { return t.Meter(name) != nil })
+		})
+	})
+	return restricted
 }
 
 // customized returns base with the limits in text. ref names the result.

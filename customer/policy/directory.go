@@ -1,9 +1,14 @@
 package policy
 
 import (
+	"cmp"
 	"encoding/hex"
+	"fmt"
+	"time"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/limiter"
 )
 
 // A directoryReader reads the field keys. The tiers, the default tier, the organizations and key_lookup
@@ -13,9 +18,12 @@ type directoryReader struct {
 	hasDefault    bool              // the file has a default tier, even a faulty one
 	organizations map[string]uint16 // the result of builder.organizations; may be nil
 
-	lines         map[keyHash]int  // of the hashes so far
-	layers        map[Layer]uint32 // their indexes in the policy, because most keys have the same few
-	firstWithRuns string           // the path of the first entry that has concurrent
+	lines  map[keyHash]int  // of the hashes so far
+	layers map[Layer]uint32 // their indexes in the policy, because most keys have the same few
+
+	// The paths of the first entry that has concurrent, and of the first with each meter.
+	firstWithRuns  string
+	firstWithMeter map[string]string
 }
 
 // read adds the entries of f, which may be absent, to the policy. An entry with a problem is left out.
@@ -25,7 +33,7 @@ func (d *directoryReader) read(f field) {
 		return
 	}
 	d.policy.keys, d.policy.overrides = make(map[keyHash]entry, len(items)), make(map[string]*Override)
-	d.lines, d.layers = make(map[keyHash]int, len(items)), make(map[Layer]uint32)
+	d.lines, d.layers, d.firstWithMeter = make(map[keyHash]int, len(items)), make(map[Layer]uint32), make(map[string]string)
 	for _, item := range items {
 		if m, ok := d.Mapping(item, "sha256", "tier", "status", "windows", "concurrent", "organization", "name", "meters", "renews_on", "time_zone"); ok {
 			d.entry(m, len(items))
@@ -85,6 +93,9 @@ func (d *directoryReader) layer(m mapping) (Layer, limits) {
 	if own.runs != nil && d.firstWithRuns == "" {
 		d.firstWithRuns = m.Path
 	}
+	for name := range own.meters {
+		d.firstWithMeter[name] = cmp.Or(d.firstWithMeter[name], m.Path)
+	}
 	return layer, own
 }
 
@@ -135,8 +146,8 @@ func (d *directoryReader) indexOf(layer Layer) uint32 {
 func (d *directoryReader) checkResult(m mapping, h keyHash) {
 	r := d.policy.Listed(h)
 	if r.Tier == nil {
-		d.Report(m.Field, "its windows can't be combined with those that it keeps from its tier, because %s: "+
-			"add a window to the key for each rate limit and quota of the tier, or give the key a tier of its own", combinationRule)
+		d.Report(m.Field, "its windows can't be combined with those that it keeps from its tier, because %s: %s",
+			combinationRule, combinationFix(cmp.Or(r.Entry.Tier, d.policy.defaultTier), r.Entry.override))
 		return
 	}
 	if r.Entry.Tier == nil && d.policy.keyLookup != nil { // the application may give it another tier
@@ -150,6 +161,26 @@ func (d *directoryReader) checkResult(m mapping, h keyHash) {
 	} else {
 		d.noteTimeZone(f, r.Tier)
 	}
+}
+
+// combinationFix says how to change an entry whose windows, or those of a meter, don't fit its tier's.
+func combinationFix(tier *limiter.Tier, o *Override) string {
+	const otherwise = "give the key a tier of its own"
+	for _, t := range append([]*limiter.Tier{tier}, tier.Meters()...) {
+		own := o.allowanceFor(t.MeterName())
+		if own == nil {
+			continue
+		}
+		all := replaceBySpan(allowance{windows: t.Windows(), kind: t.Kind()}, *own)
+		for _, w := range all.windows {
+			calendar := map[time.Duration]string{day: "calendar_day", 30 * day: "calendar_month"}[w.Per]
+			if calendar != "" && !all.kind.IsSliding() {
+				return fmt.Sprintf("write {limit: %d, per: %s} in the key's list to replace the window of %s, or %s",
+					w.Limit, calendar, limiter.FormatPeriod(w.Per), otherwise)
+			}
+		}
+	}
+	return "give the key fewer rate limits, or " + otherwise
 }
 
 // keyStatus reads the status of a key or an organization: Active if f is absent, Unknown after it has reported a problem.

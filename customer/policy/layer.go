@@ -65,6 +65,7 @@ func ResolveLayers(base *limiter.Tier, o *Organization, lookedUp, listed *Layer)
 //	=600/1m;20      a customer's custom limits
 //	VARIANT         the limits of a listed key: see Override.over
 //	VARIANT-only    the same without the tier's other limits: see Override.within
+//	unsold          custom limits with the default tier's excluded meters: see Policy.WithoutUnsold
 //	rates, quotas   the two parts of a tier for a request in a scope: see Policy.SplitQuotas
 //
 // A node leaves out a layer that it doesn't know, because it may not have the latest policy yet.
@@ -126,6 +127,9 @@ func (p *Policy) layerOver(base *limiter.Tier, layer, ref string) *limiter.Tier 
 	if IsCallLimits(layer) {
 		t, _ := p.customized(base, layer, ref)
 		return t
+	}
+	if layer == unsoldLayer {
+		return p.WithoutUnsold(base)
 	}
 	if layer == ratesLayer || layer == quotasLayer {
 		return p.partOf(base, layer, ref)

@@ -92,14 +92,16 @@ func TestAKeyCanGainOrLoseWhatItsPlanSells(t *testing.T) {
 }
 
 func TestWindowsThatCannotBeCombinedAreAnError(t *testing.T) {
-	for tier, key := range map[string]string{
-		"[{limit: 9, per: 1d}]":                                            "[{limit: 2, per: 1s, burst: 40}]",
-		"[{limit: 2, per: 1s, burst: 4}]":                                  "[{limit: 9, per: 30d}]",
-		"[{limit: 8, per: calendar_day}, {limit: 9, per: calendar_month}]": "[{limit: 1, per: 1s}, {limit: 2}, {limit: 3, per: 1h}]",
+	for _, c := range []struct{ tier, key, fix string }{
+		{"[{limit: 9, per: 1d}]", "[{limit: 2, per: 1s, burst: 40}]", "write {limit: 9, per: calendar_day} in the key's list"},
+		{"[{limit: 2, per: 1s, burst: 4}]", "[{limit: 9, per: 30d}]", "write {limit: 9, per: calendar_month} in the key's list"},
+		{"[{limit: 8, per: 1d}, {limit: 9, per: 30d}]", "[{limit: 1, per: 1s}, {limit: 2}, {limit: 3, per: 1h}]", "give the key fewer rate limits"},
 	} {
-		_, err := Parse([]byte(withEntry("windows: "+tier, "windows: "+key)))
-		if err == nil || !strings.HasPrefix(err.Error(), "line 2: keys[0]: its windows can't be combined with those that it keeps") {
-			t.Errorf("%s over %s: %v", key, tier, err)
+		for _, field := range []string{"windows: %s", "meters: {m: %s}"} {
+			_, err := Parse([]byte(withEntry(fmt.Sprintf(field, c.tier), fmt.Sprintf(field, c.key))))
+			if text := fmt.Sprint(err); !strings.HasPrefix(text, "line 2: keys[0]: its windows can't be combined") || !strings.Contains(text, c.fix) {
+				t.Errorf("%s over %s: %v", c.key, c.tier, err)
+			}
 		}
 	}
 }
@@ -194,7 +196,10 @@ func TestAnOmissionThatCouldMeanTwoThingsIsAnError(t *testing.T) {
 		{"tiers: {pro: {}}\ncount_organizations: true\nenvoy: {api_key_budgets: true}", nil},
 		{"tiers: {pro: {}, item: {any_key: true, concurrent: 5, meters: {search: [{limit: 1}]}}}", nil},
 		{"tiers: {pro: {concurrent: 5, meters: {search: [{limit: 1}]}}, item: {any_key: true}}", nil},
-		{withEntry("", "meters: {search: [{limit: 1}]}"), nil},
+		{withEntry("", "meters: {search: [{limit: 1}]}"), []string{"tiers.pro.meters: lacks meter search, which keys[0] has"}},
+		{"tiers: {pro: {max_body: unlimited}}", nil},
+		{"tiers: {pro: {windows: [{limit: unlimited}]}}", []string{"write unlimited in the place of the whole list"}},
+		{"tiers: {pro: {meters: {search: [{limit: 0}]}}}", []string{"or none for a meter that isn't sold"}},
 	} {
 		_, err := Parse([]byte(c.file))
 		lacks := func(part string) bool { return !strings.Contains(err.Error(), part) }
@@ -242,8 +247,11 @@ func TestEditsThatKeepTheFingerprintAreStillChanges(t *testing.T) {
 
 func TestEveryWayToStateALimitHasItsOwnFingerprint(t *testing.T) {
 	seen := make(map[string]string)
-	for _, tier := range []string{"concurrent: 0", "concurrent: unlimited", "concurrent: 0, meters: {m: none}", "concurrent: 0, meters: {m: unlimited}"} {
-		for _, entry := range []string{"name: a", "windows: unlimited", "concurrent: unlimited", "concurrent: 0", "meters: {n: none}", "meters: {n: unlimited}"} {
+	for _, tier := range []string{
+		"concurrent: 0, meters: {m: [{limit: 1}]}", "concurrent: unlimited, meters: {m: [{limit: 1}]}",
+		"concurrent: 0, meters: {m: none}", "concurrent: 0, meters: {m: unlimited}",
+	} {
+		for _, entry := range []string{"name: a", "windows: unlimited", "concurrent: unlimited", "concurrent: 0", "meters: {m: none}", "meters: {m: unlimited}"} {
 			file := withEntry(tier, entry)
 			fingerprint := mustParse(t, file).Fingerprint()
 			if other := seen[fingerprint]; other != "" {

@@ -20,6 +20,7 @@ tiers:
     meters:
       tokens: [{limit: 100000}, {limit: 2000000, per: 1d}]
       search: [{limit: 10}]
+      images: none
 keys:
   - {sha256: %x, meters: {tokens: [{limit: 5000000, per: 1d}], images: [{limit: 3}]}}
   - {sha256: %x, windows: [{limit: 5}]}

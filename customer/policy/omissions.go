@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -26,18 +27,19 @@ const notAPlan = ". If the tier is only for addresses or items, add \"any_key: t
 // duringUpgrade ends an error with an edit that keeps the meaning that the file had in 0.6.0.
 const duringUpgrade = ". While any node or gateway still runs 0.6.0, add \"%s\", which both releases accept, and change that value to %s after the upgrade"
 
-// checkMeters reports each plan that lacks a meter of another plan.
-func (b *builder) checkMeters(tiers []declaredTier) {
-	var names []string
-	owners := make(map[string]string) // the first plan that has each meter
-	for _, t := range tiers {
+// checkMeters reports each plan that lacks a meter of another plan or of a key. ofKeys has the path of the
+// first key with each meter.
+func (b *builder) checkMeters(tiers []declaredTier, ofKeys map[string]string) {
+	owners := make(map[string]string) // the first plan that has each meter, or else the first key
+	maps.Copy(owners, ofKeys)
+	for _, t := range slices.Backward(tiers) {
 		for name := range t.limits.meters {
-			if !t.anyKey && owners[name] == "" {
-				names, owners[name] = append(names, name), t.name
+			if !t.anyKey {
+				owners[name] = showPlan(t.name)
 			}
 		}
 	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(owners))
 	for _, t := range tiers {
 		missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return t.limits.meters[name] != nil })
 		if !t.anyKey && len(missing) > 0 {
@@ -58,9 +60,9 @@ func (b *builder) reportMeters(f field, missing []string, owner string) {
 		}
 		return "meters: {" + strings.Join(entries, ", ") + "}"
 	}
-	b.Report(f, "lacks %s, which %s has, so it could be unlimited or not sold in this plan: "+
+	b.Report(f, "lacks %s, which %s has, so it could be unlimited or not sold in this plan: check the spelling, or "+
 		`add "%s" to sell it without a limit, "%s" to deny it with 403, or its windows`+notAPlan+duringUpgrade,
-		ShowMeter(missing[0]), showPlan(owner), line(unlimitedWord), line(noneWord),
+		ShowMeter(missing[0]), owner, line(unlimitedWord), line(noneWord),
 		line(fmt.Sprintf("[{limit: %d, per: 1s}]", limiter.MaxLimit)), unlimitedWord)
 }
 

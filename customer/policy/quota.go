@@ -33,7 +33,7 @@ func noMonthlyWindow(t *limiter.Tier, name string) error {
 	case name == limiter.QuotaRequests:
 		return fmt.Errorf("%s: the tier %s has no calendar_month window: %s", QuotaField(name), t.Name(), fix)
 	case t.Meter(name) == nil:
-		return fmt.Errorf("%s: the tier %s has no meter with this name: use %s or the name of a meter that has a calendar_month window",
+		return fmt.Errorf("%s: the tier %s has no windows for a meter with this name: use %s or the name of a meter that has a calendar_month window",
 			QuotaField(name), t.Name(), limiter.QuotaRequests)
 	}
 	return fmt.Errorf("%s: this meter has no calendar_month window in the tier %s: %s", QuotaField(name), t.Name(), fix)

@@ -46,7 +46,7 @@ func build(d *yamlfile.Decoder, root field) *Policy {
 	b.policy.keyLookup = b.keyLookup(m.Get("key_lookup"), hasDefault)
 	keys := directoryReader{builder: &b, hasDefault: hasDefault, organizations: organizations}
 	keys.read(m.Get("keys"))
-	b.checkMeters(b.tiersSoFar)
+	b.checkMeters(b.tiersSoFar, keys.firstWithMeter)
 	b.checkRuns(b.tiersSoFar, keys.firstWithRuns)
 	b.policy.countOrganizations = b.alwaysOn(m.Get("count_organizations"), "every request counts for its key's organization")
 	b.refuseKeysAsNames()

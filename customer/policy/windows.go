@@ -42,7 +42,13 @@ func (b *builder) window(f field) (limiter.Window, limiter.Kind) {
 		return w, limiter.Kind{}
 	}
 	before := b.Count()
-	if limit := m.Get("limit"); b.Require(limit) {
+	switch limit := m.Get("limit"); {
+	case !b.Require(limit):
+	case wordIn(limit) == unlimitedWord, wordIn(limit) == "-1":
+		b.Report(limit, "must be a number: for no limit, write unlimited in the place of the whole list")
+	case wordIn(limit) == noneWord, wordIn(limit) == "0":
+		b.Report(limit, "must be at least 1: for no limit, write unlimited in the place of the whole list, or none for a meter that isn't sold")
+	default:
 		w.Limit = uint32(b.integer(limit, 1, limiter.MaxLimit))
 	}
 	if per := m.Get("per"); per.Given() {

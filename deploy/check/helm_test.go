@@ -239,7 +239,7 @@ func upgradeFromSetValues(o operator) {
 // Files that the new image rejects never reach the pods, and don't block the next upgrade.
 func rejectFilesWithHelm(o operator) {
 	const newImage = "image: {tag: new}\n"
-	o.run("helm install sluice deploy/chart --namespace limits")
+	o.run("helm package deploy/chart --version 0.0.1 && helm install sluice sluice-0.0.1.tgz --namespace limits")
 	policy := o.get("configmap/sluice-policy", policyPath)
 	for _, values := range []string{rejectedPolicy, gatewayWith(rejectedRoutes)} {
 		writeFile(o.t, filepath.Join(o.dir, "my-values.yaml"), newImage+values)
@@ -254,6 +254,11 @@ func rejectFilesWithHelm(o operator) {
 	o.apply(newImage)
 	o.want(nodesObject, imagePath, "sluice:new")
 	o.want("pods", ".items", "[]")
+
+	// Within a release, a change of values needs no pod.
+	if out, err := o.try("helm upgrade sluice deploy/chart --namespace limits --dry-run=server"); err != nil || strings.Contains(out, "sluice-check") {
+		o.t.Errorf("%v\n%s", err, out)
+	}
 }
 
 func removeValues(o operator) {

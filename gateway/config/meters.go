@@ -77,10 +77,11 @@ func (c validator) addedMeterProblems(at string, r *route.Rule) []problem {
 	return nil
 }
 
-// meterMistakes returns a mistake for each meter of r that the policy lacks.
+// meterMistakes returns a mistake for each meter of r that the policy lacks, if the nodes may still know it.
+// Otherwise nobody can use r: see unusable.go.
 func (c advisor) meterMistakes(r *route.Rule) (all []Mistake) {
 	for _, name := range r.MeterNames() {
-		if _, ok := c.Policy.Meter(name); !ok {
+		if _, ok := c.Policy.Meter(name); !ok && validator(c).mayHaveOtherMeters() {
 			all = append(all, Mistake{"a route uses a meter that this policy does not define. If the nodes' policy does not define it either, " +
 				"the route's requests get 500. Add the meter to a tier, and set the policy field to the nodes' policy file", []any{"pattern", r.Pattern, "meter", name}})
 		}

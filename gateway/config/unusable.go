@@ -53,6 +53,9 @@ func (a *audience) lockoutObstacles() (found []problem) {
 
 // routeObstacles returns the problems of r, whose path in the file is at.
 func (a *audience) routeObstacles(at string, r *route.Rule) (found []problem) {
+	for _, name := range r.MeterNames() {
+		found = append(found, validator{a.Config}.unknownMeter(at, name)...)
+	}
 	for i := range r.Also {
 		if all := a.itemObstacles(r, i); len(all) > 0 {
 			found = append(found, problem{Field: yamlfile.Index(at+".also", i), Text: fmt.Sprintf(

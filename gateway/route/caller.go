@@ -32,14 +32,14 @@ func (c *Caller) UsePlan(p *policy.Policy, plan account.Plan) {
 	case plan.Source == account.Policy:
 		c.TierName = plan.Tier.Name()
 	case plan.IsLookedUp() && plan.Status == policy.Active:
-		c.TierName = plan.Tier.Ref()
+		c.TierName = policy.LookupName(plan.Tier)
 	default:
 		return
 	}
 	if o := &plan.Organization; plan.Counts == account.BothCounts {
 		c.Shared = Limit{Key: o.Name, TierName: policy.OrganizationTier, Tier: o.Tier}
 		if _, listed := p.Organization(o.Name); !listed {
-			c.Shared.Key, c.Shared.TierName = keyname.OrganizationKey(o.Name), o.Tier.Ref()
+			c.Shared.Key, c.Shared.TierName = keyname.OrganizationKey(o.Name), policy.LookupName(o.Tier)
 		}
 	}
 }

@@ -36,7 +36,7 @@ tiers:
 
 {{/*
 What the schema cannot say of a policy: references between its parts, and how long a period is.
-Only Sluice itself finds every mistake, so check.yaml runs it before an upgrade.
+Only Sluice itself finds every mistake, so check.yaml runs it before an upgrade to another release.
 */}}
 {{- define "sluice.checkPolicy" -}}
 {{- $tiers := .tiers -}}

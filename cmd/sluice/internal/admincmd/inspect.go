@@ -290,6 +290,8 @@ func printLeases(w io.Writer, k KeyJSON) {
 	case k.Status == "unknown" && runs == 0:
 	case k.Tier == "":
 		fmt.Fprintf(w, "\nruns: %d\n", runs)
+	case k.UnlimitedRuns && k.hasSecondCount():
+		fmt.Fprintf(w, "\nruns: %d, %s\n", runs, k.unlimitedText())
 	case k.UnlimitedRuns:
 		fmt.Fprintf(w, "\nruns: %d, without a limit\n", runs)
 	case k.Concurrent == 0 && runs == 0:

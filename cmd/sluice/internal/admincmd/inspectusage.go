@@ -16,6 +16,20 @@ import (
 	"github.com/overten/sluice/server/admin/health"
 )
 
+// hasSecondCount reports whether k is a key whose requests must also fit its organization's limits.
+func (k KeyJSON) hasSecondCount() bool { return k.MemberOf != "" && !k.OrganizationOnly }
+
+// unlimitedText says that a count of k has no limit.
+func (k KeyJSON) unlimitedText() string {
+	switch {
+	case k.hasSecondCount():
+		return "limited only by its organization"
+	case k.OwnLimits:
+		return "unlimited for this key"
+	}
+	return "unlimited in this tier"
+}
+
 // printWindows writes a table of the windows of k's tier and meters, if there are any. Below it a line names
 // each count that has no limit, and each meter of which leases have reserved units.
 func printWindows(w io.Writer, k KeyJSON) {
@@ -27,7 +41,7 @@ func printWindows(w io.Writer, k KeyJSON) {
 		cli.PrintTable(w, "", append([][]string{{"window", "used", "remaining", "resets in"}}, rows...))
 	}
 	if k.hasUnlimitedRequests() {
-		fmt.Fprintln(w, "requests: unlimited in this tier")
+		fmt.Fprintln(w, "requests:", k.unlimitedText())
 	}
 	for _, m := range k.Meters {
 		switch {
@@ -35,7 +49,7 @@ func printWindows(w io.Writer, k KeyJSON) {
 		case k.Tier == "" || slices.Contains(k.ExcludedMeters, m.Name):
 			fmt.Fprintf(w, "%s: this tier has no such meter. To see its usage, pass --tier or --limit\n", m.Name)
 		default:
-			fmt.Fprintf(w, "%s: unlimited in this tier\n", m.Name)
+			fmt.Fprintf(w, "%s: %s\n", m.Name, k.unlimitedText())
 		}
 		if m.Reserved > 0 {
 			fmt.Fprintf(w, "%s: %d of the used units are reserved by leases and not settled yet\n", m.Name, m.Reserved)

@@ -287,7 +287,7 @@ func printDenial(w io.Writer, g client.Grant, withoutSlot bool) {
 	case withoutSlot:
 		fmt.Fprintf(w, "%d of %d units left\n", g.Decision.Remaining, g.Decision.Limit)
 	case g.Reason == client.ConcurrencyLimited && g.Limit == 0:
-		fmt.Fprintln(w, "0 of 0 runs in use: the key's concurrency limit is 0. With --limit, set it with --runs. To reserve units without a run, use --reserve")
+		fmt.Fprintln(w, "0 of 0 runs in use: the key's plan allows no runs. If you pass --limit, pass --runs too. To reserve units without a run, use --reserve")
 	case g.Limit == 0: // runs are unlimited, or the key has no tier
 	default:
 		fmt.Fprintf(w, "%d of %d runs in use\n", g.InUse, g.Limit)

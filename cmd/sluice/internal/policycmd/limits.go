@@ -153,6 +153,25 @@ func runsText(t *limiter.Tier) string {
 	return fmt.Sprint(t.Concurrent())
 }
 
+// exemptionWarnings returns a warning if keys have a placeholder as their own rate limit, and keep a quota.
+func exemptionWarnings(p *policy.Policy) []string {
+	var indexes []uint32
+	for hash := range p.AllKeys() {
+		r := p.Listed(hash)
+		isExempt := func(w limiter.Window) bool { return w.IsPlaceholder() && r.Entry.Override().NamesWindow("", w) }
+		isKept := func(w limiter.Window) bool { return !r.Entry.Override().NamesWindow("", w) }
+		if slices.ContainsFunc(r.Tier.Windows(), isExempt) && slices.ContainsFunc(r.Tier.Windows(), isKept) {
+			indexes = append(indexes, r.Index)
+		}
+	}
+	slices.Sort(indexes)
+	var paths []string
+	for _, i := range indexes {
+		paths = append(paths, fmt.Sprintf("keys[%d].windows", i))
+	}
+	return fieldWarnings(paths, "this lifts only the rate limit, and the key keeps the quotas of its tier. To lift those too, write windows: unlimited")
+}
+
 // placeholderWarnings returns a warning if tiers have windows that stand for "no limit".
 func placeholderWarnings(p *policy.Policy) []string {
 	var paths []string

@@ -29,6 +29,15 @@ tiers:
 	}
 }
 
+func TestPolicyCheckWarnsOfAnExemptKeyThatKeepsAQuota(t *testing.T) {
+	key := func(name, fields string) string {
+		return "  - {sha256: " + policy.HashKey(name) + ", " + fields + "}\n"
+	}
+	_, out, _ := checkText(t, "tiers: {pro: {windows: [{limit: 5}, {limit: 9, per: calendar_month}]}}\nkeys:\n"+
+		key("a", "windows: unlimited")+key("b", "windows: [{limit: 1000000000}]")+key("c", "windows: [{limit: 7}]")+key("d", "name: D"))
+	clitest.WantAll(t, out, "warning: keys[1].windows: this lifts only the rate limit")
+}
+
 func TestPolicyCheckSaysWhereAKeysLimitsComeFrom(t *testing.T) {
 	app := new(lookuptest.App)
 	server := httptest.NewServer(app)

@@ -249,7 +249,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 	}
 	all = append(all, fieldWarnings(p.UnusedRenewalDays(),
 		"renews_on has no effect, because it applies to no calendar_month window. For a key that shares its organization's plan, set it on the organization")...)
-	all = slices.Concat(all, placeholderWarnings(p), organizationWarnings(p), timeZoneWarnings(p))
+	all = slices.Concat(all, placeholderWarnings(p), exemptionWarnings(p), organizationWarnings(p), timeZoneWarnings(p))
 	all = append(all, keyLookupWarnings(p.KeyLookup())...)
 	for _, nothing := range []string{"", "\n", "\r\n"} {
 		if r, err := p.Resolve(nothing, ""); err == nil && r.Known {

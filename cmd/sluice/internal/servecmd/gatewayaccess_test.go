@@ -47,6 +47,7 @@ default_tier: free
 		{listed, "api: openai, usage: exports", nobody, "has none for the meter exports"},
 		{listed, "meters: {search: 1}, tiers: [free]", nobody, "none for the meter search: give that meter windows or unlimited"},
 		{listed, "meters: {search: 6}", nobody, "the tier pro allows 5 search where one request takes 6"},
+		{listed, "meters: {export: 1}", nobody, `routes[0]: the policy has no meter "export": add it to the meters of a tier, or use`},
 		{listed, "cost: 21", nobody, "allows 10 requests where one request takes 21"},
 		{listed, "run: true", nobody, "none for concurrent: set concurrent to a number or unlimited"},
 		{listed, "tiers: [item]", nobody, "routes[0].tiers: nobody can use this route, because no key has one of these tiers"},
