@@ -74,8 +74,10 @@ func TestAnOldReleaseIsRejectedUntilItIsUpgraded(t *testing.T) {
 // 0.6.0 rejects a policy with one of these fields unless every member announces it.
 func TestHelloHasWhatThePreviousReleaseAsksFor(t *testing.T) {
 	got := new(Transport).newHello("b").GetAbilities()
-	if want := []string{"policy:any_key", "policy:burst", "policy:fixed", "policy:time_zone", "policy:spelled-out values", "policy:YAML aliases"}; !slices.Equal(got, want) {
-		t.Errorf("the abilities are %q, want %q", got, want)
+	for _, want := range []string{"policy:any_key", "policy:burst", "policy:fixed", "policy:time_zone"} {
+		if !slices.Contains(got, want) {
+			t.Errorf("the abilities %q lack %q", got, want)
+		}
 	}
 }
 

@@ -39,7 +39,7 @@ func TestProblemsInASharedBlockAreListedOnce(t *testing.T) {
 	}
 	_, err := Parse([]byte(file))
 	got := strings.Split(fmt.Sprint(err), "\n")
-	if len(got) != 3 || got[0] != "line 3: tiers.t0.windows[0].limit: must be from 1 to 1000000000, is 0" ||
+	if len(got) != 3 || got[0] != "line 3: tiers.t0.windows[0].limit: "+zeroLimit ||
 		got[1] != "line 4: tiers.t0.windows[1].limit: is required" || !strings.HasPrefix(got[2], "line 5: tiers.t0: unknown field;") {
 		t.Error(err)
 	}

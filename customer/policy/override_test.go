@@ -67,7 +67,7 @@ func TestOverrideProblems(t *testing.T) {
 	for wrong, want := range map[string]string{
 		"windows: []":           "line 3: keys[0].windows: is an empty list: write 1 to 4 windows, or unlimited",
 		"windows: [{per: 1s}]":  "line 3: keys[0].windows[0].limit: is required",
-		"windows: [{limit: 0}]": "line 3: keys[0].windows[0].limit: must be from 1 to 1000000000, is 0",
+		"windows: [{limit: 0}]": "line 3: keys[0].windows[0].limit: " + zeroLimit,
 		"concurrent: -1":        "line 3: keys[0].concurrent: must be from 0 to 100000, is -1",
 		"shadow: true":          "line 3: keys[0]: unknown field; the fields here are sha256, tier, status, windows, concurrent, organization, name, meters, renews_on, time_zone",
 	} {

@@ -15,6 +15,8 @@ func tierWith(body string) string { return "tiers:\n  free: " + body + "\n" }
 // keysWith returns a file with that directory, from line 2 on.
 func keysWith(keys string) string { return oneTier + "keys:\n" + keys + "\n" }
 
+const zeroLimit = "must be at least 1: for no limit, write unlimited in the place of the whole list, or none for a meter that isn't sold"
+
 func TestProblems(t *testing.T) {
 	a, b := HashKey("a"), HashKey("b")
 	for _, c := range []struct{ name, file, want string }{
@@ -84,7 +86,7 @@ func TestProblems(t *testing.T) {
 		{"window a number", tierWith("{windows: [10]}"), "line 2: tiers.free.windows[0]: must be a mapping, is a number"},
 		{"no limit", tierWith("\n    windows:\n      - per: 1m"), "line 4: tiers.free.windows[0].limit: is required"},
 		{"limit negative", tierWith("\n    windows:\n      - limit: -3"), "line 4: tiers.free.windows[0].limit: must be from 1 to 1000000000, is -3"},
-		{"limit zero", tierWith("{windows: [{limit: 0}]}"), "line 2: tiers.free.windows[0].limit: must be from 1 to 1000000000, is 0"},
+		{"limit zero", tierWith("{windows: [{limit: 0}]}"), "line 2: tiers.free.windows[0].limit: " + zeroLimit},
 		{"limit too large", tierWith("{windows: [{limit: 1000000001}]}"), "line 2: tiers.free.windows[0].limit: must be from 1 to 1000000000, is 1000000001"},
 		{"limit of 32 bits and more", tierWith("{windows: [{limit: 4294967297}]}"), "line 2: tiers.free.windows[0].limit: must be from 1 to 1000000000, is 4294967297"},
 		{"limit of 64 bits and more", tierWith("{windows: [{limit: 99999999999999999999}]}"), "line 2: tiers.free.windows[0].limit: is out of range: must be from 1 to 1000000000"},
@@ -134,7 +136,7 @@ func TestProblems(t *testing.T) {
 		{"all at once, in the order of lines", "require_known_keys: 1\ntiers:\n  free: {windows: [{limit: 0}], burst: 1}\ndefault_tier: pro\n",
 			"line 1: require_known_keys: must be true or false, is a number\n" +
 				"line 3: tiers.free.burst: unknown field; the fields here are windows, concurrent, max_body, shadow, meters, any_key, time_zone\n" +
-				"line 3: tiers.free.windows[0].limit: must be from 1 to 1000000000, is 0\n" +
+				"line 3: tiers.free.windows[0].limit: " + zeroLimit + "\n" +
 				"line 4: default_tier: must be the name of a tier that is defined under tiers"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -5,6 +5,7 @@ package gateways_test
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,7 +48,7 @@ func (p *program) startUndecided(t *testing.T, edits ...edit) *gateway {
 	limiter, api := startStrangeLimiter(t), startAPI(t)
 	limiter.does.Store(http.StatusUnauthorized)
 	s := before(limiter.grpcAt, limiter.httpAt, api.at)
-	s.edits = append(edits, p.failOpen)
+	s.edits = slices.Concat(edits, []edit{p.failOpen})
 	g := p.startWithoutKeysInLog(t, s)
 	g.api = api
 	return g

@@ -5,6 +5,7 @@ package gateways_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/overten/sluice/server"
@@ -38,7 +39,7 @@ func failsClosedWithoutToken(t *testing.T, p *program) {
 	node := startNode(t, withToken(t))
 	for _, edits := range [][]edit{nil, {p.token, {routeToken, "a-token-that-the-nodes-lack"}}} {
 		s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
-		s.edits = append(edits, p.failOpen)
+		s.edits = slices.Concat(edits, []edit{p.failOpen})
 		g := p.start(t, s)
 		for _, path := range []string{"/api/items", "/api/runs/"} {
 			g.send(t, "GET", path, newKey(), "").says(t, 503, undecided)

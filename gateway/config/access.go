@@ -67,6 +67,9 @@ func (a *audience) accessTo(r *route.Rule) Access {
 	if a.Policy.BuiltIn() {
 		return Access{AllPlans: true, Keyless: r.Public}
 	}
+	if len(a.unknownMeters("", r)) > 0 {
+		return Access{}
+	}
 	canUse := func(who customer) bool { return r.IsFor(who.own) && len(a.obstacles(r, who)) == 0 }
 	access := Access{Keyless: r.Public && canUse(customer{own: a.address}), Unlimited: map[string][]string{}}
 	var barred []string

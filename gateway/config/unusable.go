@@ -53,9 +53,7 @@ func (a *audience) lockoutObstacles() (found []problem) {
 
 // routeObstacles returns the problems of r, whose path in the file is at.
 func (a *audience) routeObstacles(at string, r *route.Rule) (found []problem) {
-	for _, name := range r.MeterNames() {
-		found = append(found, validator{a.Config}.unknownMeter(at, name)...)
-	}
+	found = a.unknownMeters(at, r)
 	for i := range r.Also {
 		if all := a.itemObstacles(r, i); len(all) > 0 {
 			found = append(found, problem{Field: yamlfile.Index(at+".also", i), Text: fmt.Sprintf(
@@ -66,6 +64,14 @@ func (a *audience) routeObstacles(at string, r *route.Rule) (found []problem) {
 		return found
 	}
 	return a.withoutAccess(at, "route", r)
+}
+
+// unknownMeters returns a problem for each meter of r that the nodes can't have.
+func (a *audience) unknownMeters(at string, r *route.Rule) (found []problem) {
+	for _, name := range r.MeterNames() {
+		found = append(found, validator{a.Config}.unknownMeter(at, name)...)
+	}
+	return found
 }
 
 // modelObstacles returns a problem for each model that nobody can use.

@@ -64,7 +64,7 @@ keys:
 			"renews on day 5 of the month from its organization member of the organization acme, from its entry",
 			`warning "runs: 6" is above "runs: 5" of the organization acme`, `warning: keys[1]: "61 per 1m" is above`},
 		"custom": {"70 per 1m from the lookup 500 per calendar_month from the tier 9 search per 1m from the tier runs: 8 from the lookup"},
-		"bare":   {"search: unlimited from the lookup", "max body: 100 bytes by default"},
+		"bare":   {"search: none by default", "max body: 100 bytes by default"},
 	} {
 		_, out, stderr := checkText(t, text, "--key", key)
 		clitest.WantAll(t, out+stderr, want...)

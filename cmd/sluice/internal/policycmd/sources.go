@@ -145,6 +145,9 @@ func (k *checkedKey) allowance(meter string, t, inherited *limiter.Tier) (all []
 		if meter != "" {
 			limit.text = meterText(k.Tier, meter)
 		}
+		if policy.IsCallLimits(k.Tier.Name()) && k.Tier.Excludes(meter) {
+			limit.Source = fromDefault // see Policy.WithoutUnsold
+		}
 		limit.Source = choose(o.Names(meter), fromEntry, limit.Source)
 		return []keyLimit{limit}
 	}

@@ -18,7 +18,12 @@ func TestGatewayCheck(t *testing.T) {
 		}
 		return command(t, "", "gateway", "check", path)
 	}
-	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "policy.yaml"), []byte("tiers: {free: {windows: [{limit: 10}]}, pro: {windows: [{limit: 20}]}}\ndefault_tier: free"), 0o600); err != nil {
+	const policy = `default_tier: free
+tiers:
+  free: {windows: [{limit: 10}], meters: {search: unlimited, tokens: unlimited}}
+  pro: {windows: [{limit: 20}], meters: {search: unlimited, tokens: unlimited}}
+`
+	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "policy.yaml"), []byte(policy), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	const routes = `routes:
@@ -27,8 +32,8 @@ func TestGatewayCheck(t *testing.T) {
   - {pattern: POST /chat, run: true, cost: 5, cost_header: X-Cost}
   - {pattern: /v1/, meters: {search: 2}, api: openai, usage: tokens}
 `
-	if code, out, _ := check(routes); code != 0 || strings.Contains(out, "free") {
-		t.Errorf("without a policy, a built-in tier shows: %d\n%s", code, out)
+	if code, out, _ := check(routes); code != 0 || strings.Contains(out, "free") || !strings.Contains(out, "(pattern /v1/, meter tokens)") {
+		t.Errorf("without a policy, a built-in tier shows or an unknown meter doesn't: %d\n%s", code, out)
 	}
 	code, out, stderr := check("policy: policy.yaml\n" + routes)
 	const want = "route cost allowed for " +
@@ -42,7 +47,7 @@ func TestGatewayCheck(t *testing.T) {
 		t.Errorf("%d %s\n%s", code, stderr, out)
 	}
 	if !strings.Contains(out, "(pattern POST /search, because the tier free allows 10 requests where one request takes 20)\n") ||
-		!strings.Contains(out, "(pattern /v1/, meter tokens)\nfingerprint of the policy ") {
+		!strings.Contains(out, ")\nfingerprint of the policy ") {
 		t.Error(out)
 	}
 	code, out, _ = check("limiting: off\nroutes: [{pattern: /a, cost: 2}]\n")
