@@ -188,7 +188,8 @@ func TestGoodPoliciesGoThrough(t *testing.T) {
 		"call_limits: {}",
 		"organizations: {acme: {tier: pro}}\nkeys: [{sha256: '" + hash + "', tier: '@organization', organization: acme}]",
 		"tiers: {pro: {meters: {tokens: [{limit: 9, per: 1d}]}}}\ncall_limits: {meters: {tokens: {limit: 99}}}",
-		"default_tier: free\norganizations: {acme: {tier: pro, name: Acme}}\nkeys: [{sha256: '" + hash + "', name: Ann, meters: {tokens: [{limit: 9}]}}]",
+		"tiers: {free: {meters: {tokens: none}}, pro: {meters: {tokens: unlimited}}}\n" +
+			"default_tier: free\norganizations: {acme: {tier: pro, name: Acme}}\nkeys: [{sha256: '" + hash + "', name: Ann, meters: {tokens: [{limit: 9}]}}]",
 		"tiers: {pro: {windows: [{limit: 5, per: calendar_day}], meters: {tokens: [{limit: 9, per: calendar_month}]}}}\n" +
 			"organizations: {acme: {tier: pro, renews_on: 31}}\nkeys: [{sha256: '" + hash + "', renews_on: 1, windows: [{limit: 3, per: calendar_month}]}]",
 		"organizations: {acme: {tier: pro, status: suspended}}\ncount_organizations: true",

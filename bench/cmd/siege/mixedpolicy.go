@@ -13,7 +13,7 @@ import (
 // announcedTiers have the fields that a node loads only if every member announces that it knows them.
 const announcedTiers = `tiers:
   bucket: {windows: [{limit: 2, per: 1s, burst: 40}], any_key: true}
-  clock: {windows: [{limit: 2, per: 1h, fixed: true}], time_zone: Europe/Paris}
+  clock: {windows: [{limit: 2, per: 1h, fixed: true}], time_zone: Europe/Paris, concurrent: 0}
 `
 
 // deployWhileUpgrading deploys a policy while one of three nodes has the earlier build. Both builds know

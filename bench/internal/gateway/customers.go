@@ -39,11 +39,11 @@ const (
 // window of a day, a token bucket that refills slowly, or a fixed window.
 func QuotaPolicy(now time.Time) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, `  monthly: {windows: [{limit: 1000000, per: calendar_month}]}
-  local: {windows: [{limit: 1000000, per: calendar_month}], time_zone: America/Los_Angeles}
-  daily: {windows: [{limit: 1000000, per: 24h}]}
-  bucket: {windows: [{limit: 1, per: %v, burst: 12900}]}
-  fixed: {windows: [{limit: 1000000, per: %v, fixed: true}]}
+	fmt.Fprintf(&b, `  monthly: {windows: [{limit: 1000000, per: calendar_month}], concurrent: 0}
+  local: {windows: [{limit: 1000000, per: calendar_month}], time_zone: America/Los_Angeles, concurrent: 0}
+  daily: {windows: [{limit: 1000000, per: 24h}], concurrent: 0}
+  bucket: {windows: [{limit: 1, per: %v, burst: 12900}], concurrent: 0}
+  fixed: {windows: [{limit: 1000000, per: %v, fixed: true}], concurrent: 0}
 keys:
 `, refillTime, fixedPeriod)
 	for k, name := range customerNames().Names {
