@@ -267,13 +267,13 @@ func TestATierThatTheHolderLacks(t *testing.T) {
 		c.launch("b")
 		c.settle()
 		a, unknown, decided := c.by["a"].rpc, 0, 0
-		for i := range 40 {
+		// This key has limits of its own: on a those apply, and on b the default tier's.
+		if d := c.by["a"].check(t, key(0)); d.Limit != 3 && d.Limit != 10 {
+			t.Errorf("the listed key: %v", d)
+		}
+		for i := 1; i < 40; i++ {
 			resp, err := a.Check(t.Context(), &sluicev1.CheckRequest{Key: key(i), Tier: "gone"})
 			switch {
-			case i == 0: // it has limits of its own: here those, and there the tier's
-				if limit := resp.GetDecision().GetLimit(); limit != 3 && limit != 10 {
-					t.Errorf("%v, %v", resp, err)
-				}
 			case err == nil && resp.Decision.Limit == 5:
 				decided++
 			case status.Code(err) == codes.Unavailable && strings.Contains(err.Error(), "has no such tier"):
