@@ -2,7 +2,7 @@
 
 # The packages that take longest start first, so that none runs alone at the end. Many tests wait, so
 # one more package runs at a time than there are processors.
-PACKAGES ?= ./server ./cmd/sluice/internal/stories ./cluster/sim ./cmd/sluice ./limiter ./gateway ./client ./cluster/internal/sickness ./...
+PACKAGES ?= ./server ./cluster/sim ./cmd/sluice/internal/stories ./cmd/sluice/internal/sites ./cmd/sluice ./limiter ./gateway ./client ./cluster/internal/sickness ./...
 .PHONY: test
 test: ## Run all tests (ARGS=-short leaves out the slow ones, and ARGS=-count=1 ignores cached results)
 	$(GO) test -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(PACKAGES) $(ARGS)
@@ -53,7 +53,7 @@ race: ## Run the tests under the race detector
 # The next two targets together run the same tests as make race. Most of its CPU time goes to the
 # tests in virtual time of RACE_SPLIT. A busy machine can't fail those, so .ci/run gives them the
 # time that other suites leave idle.
-RACE_SPLIT   := server cmd/sluice/internal/stories
+RACE_SPLIT   := server cmd/sluice/internal/stories cmd/sluice/internal/sites
 RACE_VIRTUAL := $(addprefix race-virtual-,$(RACE_SPLIT))
 .PHONY: race-real race-virtual $(RACE_VIRTUAL)
 race-real:

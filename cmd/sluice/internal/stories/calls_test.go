@@ -1,62 +1,28 @@
 package stories
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
-
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server"
 )
 
 // This file has the ways in which a program calls the sluice.v1 API without a client library.
 
-// A caller calls a method of RateLimiterService.
-type caller func(ctx context.Context, method string, req, res proto.Message) error
+func openGRPC(w *world, node int) sender { return program{w, w.GRPCCaller(w.Nodes[node])}.send }
 
-func openGRPC(w *world, node int) sender { return program{w, w.grpcCaller(w.nodes[node])}.send }
+func openJSON(w *world, node int) sender { return program{w, w.JSONCaller(w.Nodes[node])}.send }
 
-func (w *world) grpcCaller(node *server.Node) caller {
-	conn := w.dialGRPC(node)
-	return func(ctx context.Context, method string, req, res proto.Message) error {
-		return conn.Invoke(ctx, "/sluice.v1.RateLimiterService/"+method, req, res)
-	}
-}
-
-func openJSON(w *world, node int) sender { return program{w, w.jsonCaller(w.nodes[node])}.send }
-
-func (w *world) jsonCaller(node *server.Node) caller {
-	client := w.httpClient()
-	return func(ctx context.Context, method string, req, res proto.Message) error {
-		path := "/v1/" + strings.ToLower(strings.Replace(method, "All", "/all", 1))
-		body, err := protojson.Marshal(req)
-		if err != nil {
-			return err
-		}
-		reply, body, err := client.do(ctx, http.MethodPost, "http://"+node.HTTPAddr()+path, http.Header{"X-Sluice-Token": {token}}, bytes.NewReader(body))
-		if err != nil {
-			return err
-		}
-		if reply.StatusCode != http.StatusOK {
-			return fmt.Errorf("%s: status %d, %s", path, reply.StatusCode, bytes.TrimSpace(body))
-		}
-		return protojson.Unmarshal(body, res)
-	}
-}
-
-// settle releases a lease with its real cost, which may be nil, and its real tokens.
-func (call caller) settle(lease string, cost *uint32, tokens uint32) error {
+// settleWith releases a lease with its real cost, which may be nil, and its real tokens.
+func settleWith(call stacktest.Caller, lease string, cost *uint32, tokens uint32) error {
 	var res sluicev1.ReleaseResponse
 	err := call(context.Background(), "Release", &sluicev1.ReleaseRequest{LeaseId: lease, Cost: cost, Meters: map[string]uint32{meter: tokens}}, &res)
 	if err == nil && (res.GetSettled() != (cost != nil) || !res.GetMetersSettled()) {
@@ -68,7 +34,7 @@ func (call caller) settle(lease string, cost *uint32, tokens uint32) error {
 // A program is an API that calls a node itself.
 type program struct {
 	*world
-	call caller
+	call stacktest.Caller
 }
 
 func (p program) send(ctx context.Context, r request) (response, error) {
@@ -144,7 +110,7 @@ func (p program) giveBack(runs []*sluicev1.AcquireRequest) error {
 		if err := p.call(context.Background(), "Acquire", run, &res); err != nil {
 			return fmt.Errorf("looking for a lost lease: %w", err)
 		}
-		if err := p.call.settle(res.GetLeaseId(), new(uint32(0)), 0); err != nil {
+		if err := settleWith(p.call, res.GetLeaseId(), new(uint32(0)), 0); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testkit/racetest"
 	"github.com/overten/sluice/limiter"
@@ -61,13 +62,13 @@ func (w *world) sources(s shape, plan *limiter.Tier) []source {
 type placement struct{ keys, organization int }
 
 // On three nodes, proxies call the entry node, and workers call the worker node.
-const entryNode, doomedNode, workerNode = 0, 1, 2
+const entryNode, doomedNode, workerNode = stacktest.EntryNode, 1, 2
 
 // placements returns each relation that matters between the entry node and the holders of a
 // customer's counts. They also include each relation to the node that a story loses.
 func (w *world) placements(s shape) []placement {
 	switch {
-	case len(w.nodes) == 1:
+	case len(w.Nodes) == 1:
 		return []placement{{0, 0}}
 	case s == alone:
 		return []placement{{keys: 1}, {keys: 0}}
@@ -157,7 +158,7 @@ func (w *world) addCustomer(c *customer) {
 func (w *world) nameHeldBy(node int, prefix string, hash func(string) limiter.Key) string {
 	for {
 		w.names++
-		if name := fmt.Sprint(prefix, w.names); w.holders[hash(name).Partition] == nodeName(node) {
+		if name := fmt.Sprint(prefix, w.names); w.holders[hash(name).Partition] == stacktest.NodeName(node) {
 			return name
 		}
 	}

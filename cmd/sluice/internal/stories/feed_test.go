@@ -65,7 +65,7 @@ func (s changeWhileRetrying) play(w *world) {
 	time.Sleep(pollInterval - interval)
 	w.each(func(c *customer) error {
 		for {
-			got, err := c.send(w.t.Context(), c.request(plain, first, ""))
+			got, err := c.send(w.T.Context(), c.request(plain, first, ""))
 			if err != nil {
 				return err
 			}
@@ -83,11 +83,11 @@ func (s changeWhileRetrying) play(w *world) {
 type outage http.HandlerFunc
 
 func (h outage) play(w *world) {
-	w.app.Override(http.HandlerFunc(h))
-	w.app.OverrideFeed(http.HandlerFunc(h))
+	w.App.Override(http.HandlerFunc(h))
+	w.App.OverrideFeed(http.HandlerFunc(h))
 }
 
 // expireCursors has the application delete its log of changes.
 type expireCursors struct{}
 
-func (expireCursors) play(w *world) { w.app.ExpireCursors() }
+func (expireCursors) play(w *world) { w.App.ExpireCursors() }

@@ -6,21 +6,11 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
-	"sync"
-	"syscall"
-	"testing/synctest"
-
-	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/httplimit"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/gateway"
-	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -42,39 +32,15 @@ routes:
 `, completionPath, meter, jobPath, reservedTokens)
 
 func openGateway(w *world) sender {
-	w.write("gateway.yaml", gatewayConfig)
-	upstream := w.serve(api(func(r *http.Request) string { return r.Header.Get(leaseHeader) }))
-	return w.httpSender(w.startGateway(upstream))
-}
-
-// startGateway starts a gateway with the file gateway.yaml, and returns its URL.
-func (w *world) startGateway(upstreamURL string) string {
-	file := config.Open(filepath.Join(w.dir, "gateway.yaml"))
-	cfg, err := file.Load()
-	w.must(err)
-	upstream, err := url.Parse(upstreamURL)
-	w.must(err)
-	g, err := gateway.New(cfg, upstream, w.newClient(cfg.ClientOptions()...), w.logger())
-	w.must(err)
-	g.DialUpstreamWith(w.network.DialContext)
-	g.DialLookupsWith(w.network.Network.Dial)
-
-	l, hangups := w.listen(), make(chan os.Signal)
-	var running sync.WaitGroup
-	running.Go(func() { _ = g.Serve(w.t.Context(), l) })
-	running.Go(func() { g.Follow(w.t.Context(), file, hangups) })
-	w.t.Cleanup(running.Wait)
-	w.reloads = append(w.reloads, func() {
-		hangups <- syscall.SIGHUP
-		synctest.Wait()
-	})
-	return "http://" + l.Addr().String()
+	w.Write("gateway.yaml", gatewayConfig)
+	upstream := w.Serve(api(func(r *http.Request) string { return r.Header.Get(leaseHeader) }))
+	return w.httpSender(w.StartGateway(upstream))
 }
 
 func openHTTPLimit(w *world) sender {
 	isJob := func(r *http.Request) bool { return r.URL.Path == jobPath }
-	limit, err := httplimit.New(w.newClient(), httplimit.Config{
-		Key: httplimit.Bearer(keyPrefix), Run: isJob, Reserve: isJob, Log: w.logger(),
+	limit, err := httplimit.New(w.NewClient(), httplimit.Config{
+		Key: httplimit.Bearer(keyPrefix), Run: isJob, Reserve: isJob, Log: w.Logger(),
 		RunID: func(r *http.Request) string { return r.Header.Get("Idempotency-Key") },
 		Meters: func(r *http.Request) client.Meters {
 			if isJob(r) {
@@ -95,9 +61,9 @@ func openHTTPLimit(w *world) sender {
 			return nil
 		},
 	})
-	w.must(err)
+	w.Must(err)
 	handler := api(func(r *http.Request) string { return httplimit.LeaseFromContext(r.Context()).ID() })
-	return w.httpSender(w.serve(limit(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+	return w.httpSender(w.Serve(limit(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == completionPath {
 			httplimit.SetMeter(r.Context(), meter, usedTokens)
 		}
@@ -120,20 +86,8 @@ func api(leaseID func(*http.Request) string) http.HandlerFunc {
 	}
 }
 
-// newClient returns a Go client that has connected to the cluster.
-func (w *world) newClient(options ...client.Option) *client.Client {
-	c, err := client.New(w.nodes[entryNode].Addr(), append(options,
-		client.WithLogger(w.logger()), client.WithDialOptions(w.dialOption(),
-			grpc.WithChainStreamInterceptor(w.losses.interceptStream, w.nextResponse.interceptStream),
-			grpc.WithChainUnaryInterceptor(w.losses.intercept, w.nextResponse.interceptUnary)))...)
-	w.must(err)
-	w.t.Cleanup(func() { _ = c.Close() })
-	w.must(c.Ready(w.t.Context()))
-	return c
-}
-
 func (w *world) httpSender(base string) sender {
-	client := w.httpClient()
+	client := w.HTTPClient()
 	return func(ctx context.Context, r request) (response, error) {
 		path, body := "/", io.Reader(nil)
 		switch r.kind {
@@ -144,7 +98,7 @@ func (w *world) httpSender(base string) sender {
 		}
 		h := http.Header{"Authorization": {"Bearer " + r.key}, "Idempotency-Key": {r.runID}}
 		maps.Copy(h, r.header)
-		res, text, err := client.do(ctx, http.MethodPost, base+path+"?"+r.query, h, body)
+		res, text, err := client.Do(ctx, http.MethodPost, base+path+"?"+r.query, h, body)
 		if err != nil {
 			return response{}, err
 		}

@@ -2,101 +2,18 @@ package stories
 
 import (
 	"context"
-	"io"
-	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/overten/sluice/cluster/gossip/gossiptest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server"
 )
-
-const (
-	anyPort = "127.0.0.1:0"
-	// latency delays what a node sends to another. Without it no two calls would overlap in virtual time.
-	latency = time.Millisecond
-)
-
-// A network is in memory. Nodes connect with Dial, and everyone else with DialContext, which has
-// no latency.
-type network struct{ gossiptest.Network }
-
-func (n *network) Dial(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := n.Network.Dial(ctx, address)
-	if err != nil {
-		return nil, err
-	}
-	return slowConn{conn}, nil
-}
-
-type slowConn struct{ net.Conn }
-
-func (c slowConn) Write(b []byte) (int, error) {
-	time.Sleep(latency)
-	return c.Conn.Write(b)
-}
-
-func (w *world) listen() net.Listener {
-	l, err := w.network.Listen(anyPort)
-	w.must(err)
-	w.t.Cleanup(func() { _ = l.Close() })
-	return l
-}
-
-// serve serves h until the test ends, and returns its URL.
-func (w *world) serve(h http.Handler) string {
-	l, s := w.listen(), &http.Server{Handler: h}
-	go s.Serve(l)
-	w.t.Cleanup(func() { _ = s.Close() })
-	return "http://" + l.Addr().String()
-}
-
-func (w *world) dialOption() grpc.DialOption { return grpc.WithContextDialer(w.network.Network.Dial) }
-
-func (w *world) dialGRPC(node *server.Node) *grpc.ClientConn { return w.dial(node.Addr()) }
-
-func (w *world) dial(address string) *grpc.ClientConn {
-	conn, err := grpc.NewClient("passthrough:///"+address, w.dialOption(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	w.must(err)
-	w.t.Cleanup(func() { _ = conn.Close() })
-	return conn
-}
-
-type httpClient struct{ *http.Transport }
-
-func (w *world) httpClient() httpClient {
-	transport := &http.Transport{DialContext: w.network.DialContext, MaxIdleConnsPerHost: 1000}
-	w.t.Cleanup(transport.CloseIdleConnections)
-	return httpClient{transport}
-}
-
-// do returns a response and its whole body.
-func (c httpClient) do(ctx context.Context, method, url string, h http.Header, body io.Reader) (*http.Response, []byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, url, body)
-	if err != nil {
-		return nil, nil, err
-	}
-	req.Header = h
-	req.Header.Set("Content-Type", "application/json")
-	res, err := c.RoundTrip(req)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	return res, text, err
-}
 
 // losses are the responses of nodes that must not reach their caller.
 type losses struct{ byKey sync.Map } // of func()

@@ -7,11 +7,12 @@ import (
 	"strings"
 	"time"
 
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 )
 
 // This file plays the proxies that call a node about each request.
@@ -43,11 +44,11 @@ func openIdempotentAuth(w *world, node int) sender {
 
 // forwardAuth plays a proxy that passes on its client's headers and query.
 func forwardAuth(w *world, node int, path string) sender {
-	client, url := w.httpClient(), "http://"+w.nodes[node].HTTPAddr()+path+"?lease="
+	client, url := w.HTTPClient(), "http://"+w.Nodes[node].HTTPAddr()+path+"?lease="
 	return func(ctx context.Context, r request) (response, error) {
 		cost, lease := proxySettings(r.kind)
-		h := r.headerWith(http.Header{"X-Api-Key": {r.key}, "X-Sluice-Cost": {cost}, "X-Sluice-Token": {token}})
-		res, body, err := client.do(ctx, http.MethodPost, url+lease+"&"+r.query, h, nil)
+		h := r.headerWith(http.Header{"X-Api-Key": {r.key}, "X-Sluice-Cost": {cost}, "X-Sluice-Token": {stacktest.Token}})
+		res, body, err := client.Do(ctx, http.MethodPost, url+lease+"&"+r.query, h, nil)
 		if err != nil {
 			return response{}, err
 		}
@@ -56,7 +57,7 @@ func forwardAuth(w *world, node int, path string) sender {
 }
 
 func openExtAuthz(w *world, node int) sender {
-	client := authv3.NewAuthorizationClient(w.dialGRPC(w.nodes[node]))
+	client := authv3.NewAuthorizationClient(w.DialGRPC(w.Nodes[node]))
 	return func(ctx context.Context, r request) (response, error) {
 		ctx, cancel := context.WithTimeout(ctx, proxyTimeout)
 		defer cancel()
@@ -76,23 +77,15 @@ func openExtAuthz(w *world, node int) sender {
 			return response{}, err
 		}
 		if d := res.GetDeniedResponse(); d != nil {
-			return response{visible: readResponse(int(d.GetStatus().GetCode()), headerOf(d.GetHeaders()), []byte(d.GetBody()))}, nil
+			return response{visible: readResponse(int(d.GetStatus().GetCode()), stacktest.HeaderOf(d.GetHeaders()), []byte(d.GetBody()))}, nil
 		}
-		toClient, toAPI := headerOf(res.GetOkResponse().GetResponseHeadersToAdd()), headerOf(res.GetOkResponse().GetHeaders())
+		toClient, toAPI := stacktest.HeaderOf(res.GetOkResponse().GetResponseHeadersToAdd()), stacktest.HeaderOf(res.GetOkResponse().GetHeaders())
 		return w.runAPI(r, response{readResponse(http.StatusOK, toClient, nil), toAPI.Get(leaseHeader)})
 	}
 }
 
-func headerOf(options []*corev3.HeaderValueOption) http.Header {
-	h := http.Header{}
-	for _, o := range options {
-		h.Add(o.GetHeader().GetKey(), o.GetHeader().GetValue())
-	}
-	return h
-}
-
 func openRateLimit(w *world) sender {
-	client := ratelimitv3.NewRateLimitServiceClient(w.dialGRPC(w.nodes[entryNode]))
+	client := ratelimitv3.NewRateLimitServiceClient(w.DialGRPC(w.Nodes[entryNode]))
 	return func(ctx context.Context, r request) (response, error) {
 		ctx, cancel := context.WithTimeout(ctx, proxyTimeout)
 		defer cancel()

@@ -94,7 +94,7 @@ func (s lossyStream) RecvMsg(m any) error { return s.next.deliver(s.ClientStream
 // to another node.
 func retrying(open func(w *world, node int) sender) func(*world) sender {
 	return func(w *world) sender {
-		firstTry, retry := open(w, entryNode), open(w, workerNode%len(w.nodes))
+		firstTry, retry := open(w, entryNode), open(w, workerNode%len(w.Nodes))
 		return func(ctx context.Context, r request) (response, error) {
 			res, err := firstTry(ctx, r)
 			if errors.Is(w.nextResponse.deliver(err), errResponseLost) {

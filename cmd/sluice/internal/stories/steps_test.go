@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -48,14 +49,14 @@ func (s whileRetrying) play(w *world) {
 		errs := make([]error, connections)
 		for i := range errs {
 			callers.Go(func() {
-				time.Sleep(time.Duration(i) * latency / 2)
+				time.Sleep(time.Duration(i) * stacktest.Latency / 2)
 				for range retries {
 					errs[i] = cmp.Or(errs[i], s.retry.as(c))
-					time.Sleep(latency / 2)
+					time.Sleep(stacktest.Latency / 2)
 				}
 			})
 		}
-		time.Sleep(3 * latency)
+		time.Sleep(3 * stacktest.Latency)
 		err := s.other.as(c)
 		callers.Wait()
 		return cmp.Or(err, cmp.Or(errs...))
@@ -146,16 +147,16 @@ type finish struct {
 }
 
 func (s finish) play(w *world) {
-	w.each(func(c *customer) error { return w.worker.settle(c.leases[s.run], &s.cost, s.tokens) })
+	w.each(func(c *customer) error { return settleWith(w.worker, c.leases[s.run], &s.cost, s.tokens) })
 }
 
 // free has a worker end a job with DELETE, which leaves its reservation counted.
 type free struct{ run string }
 
 func (s free) play(w *world) {
-	client, url := w.httpClient(), "http://"+w.workersNode().HTTPAddr()+"/v1/leases/"
+	client, url := w.HTTPClient(), "http://"+w.workersNode().HTTPAddr()+"/v1/leases/"
 	w.each(func(c *customer) error {
-		res, body, err := client.do(context.Background(), http.MethodDelete, url+c.leases[s.run], http.Header{"X-Sluice-Token": {token}}, nil)
+		res, body, err := client.Do(context.Background(), http.MethodDelete, url+c.leases[s.run], http.Header{"X-Sluice-Token": {stacktest.Token}}, nil)
 		if err == nil && res.StatusCode != http.StatusNoContent {
 			return fmt.Errorf("status %d, %s", res.StatusCode, body)
 		}
@@ -194,7 +195,7 @@ func (s counts) play(w *world) {
 }
 
 func (w *world) used(key limiter.Key, tierName string) (used, error) {
-	ctx, node := context.Background(), w.nodes[entryNode].Cluster().Operator()
+	ctx, node := context.Background(), w.Nodes[entryNode].Cluster().Operator()
 	tier, _ := w.policy.Tier(tierName)
 	windows := node.Peek(ctx, []limiter.KeyCheck{{Key: key, Tier: tier}, {Key: key.Meter(meter), Tier: tier.Meter(meter)}}, time.Second)
 	leases, _, err := node.Leases(ctx, &key, 100)
@@ -240,6 +241,6 @@ func (edit change) commit(w *world) {
 type loseNode struct{}
 
 func (loseNode) play(w *world) {
-	kill(w.nodes[doomedNode])
-	w.nodes[doomedNode] = nil
+	stacktest.Kill(w.Nodes[doomedNode])
+	w.Nodes[doomedNode] = nil
 }

@@ -20,7 +20,7 @@ type dashboard struct {
 }
 
 func (s dashboard) play(w *world) {
-	conn := w.dialGRPC(w.workersNode())
+	conn := w.DialGRPC(w.workersNode())
 	w.each(func(c *customer) error {
 		if c.shape == alone {
 			return nil
@@ -64,7 +64,7 @@ func (s dashboard) check(result *sluicev1.UsageResult) error {
 type setUsage struct{ requests, tokens uint32 }
 
 func (s setUsage) play(w *world) {
-	admin := adminv1.NewUsageAdminServiceClient(w.dial(w.workersNode().AdminAddr()))
+	admin := adminv1.NewUsageAdminServiceClient(w.Dial(w.workersNode().AdminAddr()))
 	w.each(func(c *customer) error {
 		req := new(adminv1.SetUsageRequest)
 		for name, units := range map[string]uint32{"requests": s.requests, meter: s.tokens} {

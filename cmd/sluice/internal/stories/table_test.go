@@ -5,17 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/cluster/gossip/gossiptest"
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/internal/testkit/racetest"
 	"github.com/overten/sluice/internal/testkit/shorttest"
-	"github.com/overten/sluice/internal/testkit/testhook"
 )
 
-func TestMain(m *testing.M) {
-	testhook.Partitions = partitions
-	gossiptest.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { stacktest.Main(m) }
 
 func TestStories(t *testing.T) {
 	for _, s := range stories {

@@ -131,7 +131,7 @@ func (w *world) runAPI(r request, res response) (response, error) {
 	}
 	res.status = r.kind.status()
 	if r.kind == completion {
-		return res, w.worker.settle(res.lease, nil, usedTokens)
+		return res, settleWith(w.worker, res.lease, nil, usedTokens)
 	}
 	return res, nil
 }

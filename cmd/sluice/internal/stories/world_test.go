@@ -1,12 +1,8 @@
 package stories
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -14,49 +10,37 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"google.golang.org/grpc"
+
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testkit/testlog"
-	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server"
 )
 
 const (
-	partitions = 31 // most of an idle cluster's work is for its partitions
-	secret     = "the secret of the stories' cluster"
-	token      = "the-token-of-a-trusted-caller"
-	keyPrefix  = "sk_live_story_"
-	lookupTTL  = 2 * time.Second
-	maxKeys    = 13_000 // the smallest size in docs/sizing.md
+	keyPrefix = "sk_live_story_"
+	lookupTTL = 2 * time.Second
 )
 
 // A world is a cluster, an application and all ways in, with the customers of one story.
 type world struct {
-	t       *testing.T
+	*stacktest.Stack
 	story   *story
 	step    int
 	hasFeed bool // the policy has a changes_url
 
-	dir     string // has the files of the nodes and the gateway
-	log     testlog.Log
-	network network
 	losses  losses
-	app     lookuptest.App
 	appURL  string
 	entries map[string]string // that the application has, by key
 	polls   pollGate
 	policy  *policy.Policy
-	reloads []func() // of ways that read the policy file
 
 	nextResponse nextResponse
 
-	nodes   []*server.Node // nil if lost
-	holders []string       // by partition, at the start
+	holders []string // by partition, at the start
 	hasher  limiter.Hasher
-	worker  caller
+	worker  stacktest.Caller
 
 	customers []*customer
 	byKey     map[string]*customer
@@ -65,19 +49,24 @@ type world struct {
 
 // newWorld must be called in a bubble.
 func newWorld(t *testing.T, s *story, nodes int, hasFeed bool) *world {
-	w := &world{t: t, story: s, hasFeed: hasFeed, dir: t.TempDir(), entries: map[string]string{}, byKey: map[string]*customer{}}
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist and net/http leave timers behind
+	w := &world{Stack: stacktest.New(t), story: s, hasFeed: hasFeed, entries: map[string]string{}, byKey: map[string]*customer{}}
+	w.ClientDialOptions = []grpc.DialOption{
+		grpc.WithChainStreamInterceptor(w.losses.interceptStream, w.nextResponse.interceptStream),
+		grpc.WithChainUnaryInterceptor(w.losses.intercept, w.nextResponse.interceptUnary),
+	}
 	time.Sleep(time.Until(start.Add(-10 * time.Second)))
 
-	w.appURL = w.serve(w.polls.inFrontOf(&w.app)) + "/keys"
+	w.appURL = w.Serve(w.polls.inFrontOf(&w.App)) + "/keys"
 	w.publish()
-	w.startCluster(nodes)
+	w.StartCluster(nodes)
+	w.hasher = w.Hasher()
+	w.holders, _ = w.Nodes[entryNode].Cluster().Reporter().Placement()
 	w.addCustomers()
 	w.publish()
 	if hasFeed {
-		w.app.ExpireCursors() // so that these keys have to be looked up, as if they were older than the nodes
+		w.App.ExpireCursors() // so that these keys have to be looked up, as if they were older than the nodes
 	}
-	w.worker = w.jsonCaller(w.workersNode())
+	w.worker = w.JSONCaller(w.workersNode())
 	senders := map[*way]sender{}
 	for _, way := range ways {
 		senders[way] = way.open(w)
@@ -100,8 +89,8 @@ func (w *world) play() {
 		w.step = i
 		s.play(w)
 	}
-	if lines := w.log.Lines(keyPrefix); len(lines) > 0 {
-		w.t.Errorf("an API key is in the log: %s", lines[0])
+	if lines := w.Log.Lines(keyPrefix); len(lines) > 0 {
+		w.T.Errorf("an API key is in the log: %s", lines[0])
 	}
 }
 
@@ -124,7 +113,7 @@ func (w *world) each(f func(*customer) error) {
 		}
 	}
 	for _, text := range slices.Sorted(maps.Keys(failures)) {
-		w.t.Errorf("step %d, %T:\n%s\n%s", w.step+1, w.story.steps[w.step], text, describe(failures[text]))
+		w.T.Errorf("step %d, %T:\n%s\n%s", w.step+1, w.story.steps[w.step], text, describe(failures[text]))
 	}
 }
 
@@ -156,7 +145,7 @@ func (w *world) publish() {
 			}
 			if entry := c.entry(key, w.policy); entry != w.entries[key] { // the feed must report only real changes
 				w.entries[key] = entry
-				w.app.Set(key, entry)
+				w.App.Set(key, entry)
 			}
 		}
 	}
@@ -173,89 +162,9 @@ func (w *world) publish() {
 	}
 	var err error
 	w.policy, err = policy.Parse([]byte(text))
-	w.must(err)
-	w.write("policy.yaml", text)
-	for _, node := range w.nodes {
-		if node != nil {
-			node.ReloadPolicy()
-		}
-	}
-	for _, reload := range w.reloads {
-		reload()
-	}
+	w.Must(err)
+	w.Write("policy.yaml", text)
+	w.Reload()
 }
 
-func (w *world) workersNode() *server.Node { return w.nodes[workerNode%len(w.nodes)] }
-
-func nodeName(i int) string { return fmt.Sprint("node-", i) }
-
-func (w *world) startCluster(size int) {
-	w.t.Cleanup(func() {
-		for _, node := range w.nodes {
-			if node != nil {
-				kill(node)
-			}
-		}
-	})
-	w.nodes = make([]*server.Node, size)
-	for i := range size {
-		w.startNode(i)
-	}
-	testwait.NoError(w.t, "the cluster settles", w.settled)
-	secrets, err := limiter.NewSecrets([]byte(secret))
-	w.must(err)
-	w.hasher = limiter.NewHasher(secrets, partitions)
-	w.holders, _ = w.nodes[entryNode].Cluster().Reporter().Placement()
-}
-
-// startNode starts w.nodes[i], which must be nil, and has it join the others.
-func (w *world) startNode(i int) {
-	var seeds []string
-	for _, node := range w.nodes {
-		if node != nil {
-			seeds = append(seeds, node.Cluster().GossipAddr())
-		}
-	}
-	var err error
-	w.nodes[i], err = server.Start(server.Config{
-		GRPC: anyPort, HTTP: anyPort, Admin: anyPort, HTTPTokenFile: w.write("tokens", token), EnvoyAuthz: true, EnvoyRateLimit: true,
-		PolicyFile: filepath.Join(w.dir, "policy.yaml"), Secret: []byte(secret), MaxKeys: maxKeys, Log: w.logger(),
-		Cluster: &cluster.Config{Name: nodeName(i), Peer: anyPort, Gossip: anyPort, Join: seeds, Network: &w.network},
-	})
-	w.must(err)
-}
-
-// settled returns an error until every partition is held by its owner, and has a copy if it can.
-func (w *world) settled() error {
-	for _, node := range w.nodes {
-		s := node.Cluster().Reporter().Status()
-		if s.Members != len(w.nodes) || s.Held != s.Owned || s.Waiting > 0 || s.State != peer.Serving || len(w.nodes) > 1 && s.Uncopied > 0 {
-			return fmt.Errorf("a node has the status %+v", s)
-		}
-	}
-	return nil
-}
-
-// kill ends a node at once. Shutdown alone would tell the others that it is draining.
-func kill(node *server.Node) {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	_ = node.Cluster().Close(ctx)
-	_ = node.Shutdown(ctx)
-}
-
-func (w *world) logger() *slog.Logger { return w.log.Logger(slog.LevelInfo) }
-
-// write writes a file in w.dir, and returns its path.
-func (w *world) write(name, text string) string {
-	path := filepath.Join(w.dir, name)
-	w.must(os.WriteFile(path, []byte(text), 0o600))
-	return path
-}
-
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
+func (w *world) workersNode() *server.Node { return w.Nodes[workerNode%len(w.Nodes)] }

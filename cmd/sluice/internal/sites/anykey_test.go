@@ -1,4 +1,4 @@
-package stories
+package sites
 
 import (
 	"context"
@@ -9,28 +9,29 @@ import (
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // anyKeyPorts returns, for each port of a node, a function that reports whether a key passes in a tier.
 func anyKeyPorts(s *site) map[string]func(key, tier string) bool {
-	ctx, node := context.Background(), s.nodes[entryNode]
-	conn := s.dialGRPC(node)
+	ctx, node := context.Background(), s.Nodes[stacktest.EntryNode]
+	conn := s.DialGRPC(node)
 	return map[string]func(key, tier string) bool{
 		"grpc": func(key, tier string) bool {
 			res, err := sluicev1.NewRateLimiterServiceClient(conn).Check(ctx, &sluicev1.CheckRequest{Key: key, Tier: tier})
-			s.must(err)
+			s.Must(err)
 			return res.GetDecision().GetAllowed()
 		},
 		"json": func(key, tier string) bool {
 			var res sluicev1.CheckResponse
-			s.must(s.jsonCaller(node)(ctx, "Check", &sluicev1.CheckRequest{Key: key, Tier: tier}, &res))
+			s.Must(s.JSONCaller(node)(ctx, "Check", &sluicev1.CheckRequest{Key: key, Tier: tier}, &res))
 			return res.GetDecision().GetAllowed()
 		},
 		"auth": func(key, tier string) bool {
-			h := http.Header{"X-Api-Key": {key}, "X-Sluice-Tier": {tier}, "X-Sluice-Token": {token}}
-			res, _, err := s.client.do(ctx, http.MethodGet, "http://"+node.HTTPAddr()+"/v1/auth", h, nil)
-			s.must(err)
+			h := http.Header{"X-Api-Key": {key}, "X-Sluice-Tier": {tier}, "X-Sluice-Token": {stacktest.Token}}
+			res, _, err := s.client.Do(ctx, http.MethodGet, "http://"+node.HTTPAddr()+"/v1/auth", h, nil)
+			s.Must(err)
 			return res.StatusCode == http.StatusOK
 		},
 		"ext_authz": func(key, tier string) bool {
@@ -38,7 +39,7 @@ func anyKeyPorts(s *site) map[string]func(key, tier string) bool {
 				ContextExtensions: map[string]string{"tier": tier},
 				Request:           &authv3.AttributeContext_Request{Http: &authv3.AttributeContext_HttpRequest{Headers: map[string]string{"x-api-key": key}}},
 			}})
-			s.must(err)
+			s.Must(err)
 			return res.GetStatus().GetCode() == 0
 		},
 		"ratelimit": func(key, tier string) bool {
@@ -46,7 +47,7 @@ func anyKeyPorts(s *site) map[string]func(key, tier string) bool {
 			res, err := ratelimitv3.NewRateLimitServiceClient(conn).ShouldRateLimit(ctx, &ratelimitv3.RateLimitRequest{
 				Domain: "api", Descriptors: []*commonv3.RateLimitDescriptor{{Entries: entries}},
 			})
-			s.must(err)
+			s.Must(err)
 			return res.GetOverallCode() == ratelimitv3.RateLimitResponse_OK
 		},
 	}
@@ -67,18 +68,18 @@ func TestAnyKeyOnEveryPort(t *testing.T) {
 				for port, passes := range anyKeyPorts(s) {
 					key := "user:" + port
 					if got := [...]bool{passes(key, "login"), passes(key, "login"), passes(key, "login")}; got != [...]bool{true, true, false} {
-						s.t.Errorf("%s: three logins with a limit of 2 passed: %v", port, got)
+						s.T.Errorf("%s: three logins with a limit of 2 passed: %v", port, got)
 					}
 					if passes(key+"2", "pro") || passes(key+"3", "") || passes("user:blocked", "login") {
-						s.t.Errorf("%s: a revoked key passed, or an unknown one without naming the tier", port)
+						s.T.Errorf("%s: a revoked key passed, or an unknown one without naming the tier", port)
 					}
 				}
 
 				// A client can send the header for the tier, but it lacks the proxy's token.
 				h := http.Header{"X-Api-Key": {"sk_live_invented"}, "X-Sluice-Tier": {"login"}}
-				res, _, err := s.client.do(context.Background(), http.MethodGet, "http://"+s.nodes[entryNode].HTTPAddr()+"/v1/auth", h, nil)
-				if s.must(err); res.StatusCode != http.StatusServiceUnavailable {
-					s.t.Errorf("a client that names the tier got %d", res.StatusCode)
+				res, _, err := s.client.Do(context.Background(), http.MethodGet, "http://"+s.Nodes[stacktest.EntryNode].HTTPAddr()+"/v1/auth", h, nil)
+				if s.Must(err); res.StatusCode != http.StatusServiceUnavailable {
+					s.T.Errorf("a client that names the tier got %d", res.StatusCode)
 				}
 				s.want(1, bearer("/", "sk_live_invented", "X-Sluice-Tier", "login"), result{status: http.StatusUnauthorized})
 			})
@@ -88,10 +89,10 @@ func TestAnyKeyOnEveryPort(t *testing.T) {
 
 func TestCustomerInTierWithAnyKeyKeepsItsQuota(t *testing.T) {
 	onSite(t, anyKeyTiers+"key_lookup: {url: APP}", "policy: policy.yaml", func(s *site) {
-		s.app.Set("sk_live_a", `{"tier": "login", "quota": {"requests": 1}}`)
+		s.App.Set("sk_live_a", `{"tier": "login", "quota": {"requests": 1}}`)
 		s.want(1, bearer("/", "sk_live_a"), passed)
 		if got := s.send(bearer("/", "sk_live_a")); got.status != http.StatusTooManyRequests {
-			s.t.Errorf("above the quota: got %+v", got)
+			s.T.Errorf("above the quota: got %+v", got)
 		}
 	})
 }
@@ -110,15 +111,15 @@ on_denial: {lockout: 1}
 routes: [{pattern: "/items/{id}", also: [{tier: item, by: [customer, {path: id}]}]}]
 `
 	onSite(t, tiers, gateway, func(s *site) {
-		s.app.Set("sk_live_own", `{"tier": "key", "organization": {"id": "acme", "tier": "company"}}`)
-		s.app.Set("sk_live_shared", `{"organization": {"id": "acme", "tier": "company"}}`)
+		s.App.Set("sk_live_own", `{"tier": "key", "organization": {"id": "acme", "tier": "company"}}`)
+		s.App.Set("sk_live_shared", `{"organization": {"id": "acme", "tier": "company"}}`)
 		s.want(1, bearer("/items/1", "sk_live_own"), passed)
 		s.wantLimit(1, bearer("/items/1", "sk_live_shared"), 3600) // the item's tier has no lockout
 		s.wantLimit(1, bearer("/items/2", "sk_live_own"), 30)
 		s.want(2, bearer("/", "sk_live_shared"), limited(30))
 		s.want(2, bearer("/items/3", "sk_live_unknown"), result{status: http.StatusUnauthorized})
-		for _, line := range s.log.Lines("WARN") {
-			s.t.Errorf("in the log: %s", line)
+		for _, line := range s.Log.Lines("WARN") {
+			s.T.Errorf("in the log: %s", line)
 		}
 	})
 }

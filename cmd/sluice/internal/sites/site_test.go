@@ -1,4 +1,4 @@
-package stories
+package sites
 
 import (
 	"cmp"
@@ -17,18 +17,22 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testkit/racetest"
 	"github.com/overten/sluice/internal/testkit/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
+func TestMain(m *testing.M) { stacktest.Main(m) }
+
 // A site is three nodes and two gateways in front of an API.
 type site struct {
-	*world
+	*stacktest.Stack
+	worker   stacktest.Caller
 	api      string // its URL
 	gateways [2]string
-	client   httpClient
+	client   stacktest.HTTPClient
 	sent     atomic.Int64 // requests take turns between the gateways
 }
 
@@ -50,28 +54,25 @@ func siteAPI(w http.ResponseWriter, r *http.Request) {
 }
 
 // onSite runs test in a bubble, on a site with these two files. In the policy, APP stands for the URL
-// of w.app, and HASH(key) for the hash of a key.
+// of s.App, and HASH(key) for the hash of a key.
 func onSite(t *testing.T, policyText, gatewayText string, test func(*site)) {
 	racetest.BubbleOnOneProcessor(t, func(t *testing.T) { test(newSite(t, policyText, gatewayText)) })
 }
 
 // newSite must be called in a bubble.
 func newSite(t *testing.T, policyText, gatewayText string) *site {
-	s := &site{world: &world{t: t, dir: t.TempDir()}}
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist and net/http leave timers behind
-	policyText = strings.ReplaceAll(policyText, "APP", s.serve(&s.app)+"/keys")
+	s := &site{Stack: stacktest.New(t)}
+	policyText = strings.ReplaceAll(policyText, "APP", s.Serve(&s.App)+"/keys")
 	for strings.Contains(policyText, "HASH(") {
 		before, rest, _ := strings.Cut(policyText, "HASH(")
 		key, after, _ := strings.Cut(rest, ")")
 		policyText = before + policy.HashKey(key) + after
 	}
-	var err error
-	s.policy, err = policy.Load(s.write("policy.yaml", policyText))
-	s.must(err)
-	s.write("gateway.yaml", gatewayText)
-	s.startCluster(3)
-	s.api = s.serve(http.HandlerFunc(siteAPI))
-	s.gateways, s.client = [2]string{s.startGateway(s.api), s.startGateway(s.api)}, s.httpClient()
+	s.Write("policy.yaml", policyText)
+	s.Write("gateway.yaml", gatewayText)
+	s.StartCluster(3)
+	s.api = s.Serve(http.HandlerFunc(siteAPI))
+	s.gateways, s.client = [2]string{s.StartGateway(s.api), s.StartGateway(s.api)}, s.HTTPClient()
 	return s
 }
 
@@ -92,10 +93,13 @@ func basic(target, user, password string) call {
 	return callOf(target, "Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user+":"+password)))
 }
 
+// prompt has 10 tokens, so it reserves 100. It needs the model's name.
+const prompt = `{"model": %q, "max_tokens": 90, "messages": [{"role": "user", "content": "0123456789012345678901234567890123456789"}]}`
+
 // modelCall returns a request to a model, for which the API reports so many tokens.
 func modelCall(key, model string, tokens int) call {
 	c := bearer("POST /v1/chat/completions", key, tokensHeader, strconv.Itoa(tokens))
-	c.body = strings.Replace(prompt, `"m"`, strconv.Quote(model), 1)
+	c.body = fmt.Sprintf(prompt, model)
 	return c
 }
 
@@ -118,9 +122,9 @@ func (s *site) send(c call) result {
 	for i := 0; i < len(c.headers); i += 2 {
 		h.Set(c.headers[i], c.headers[i+1])
 	}
-	res, _, err := s.client.do(context.Background(), method, s.gateways[s.sent.Add(1)%2]+path, h, strings.NewReader(c.body))
+	res, _, err := s.client.Do(context.Background(), method, s.gateways[s.sent.Add(1)%2]+path, h, strings.NewReader(c.body))
 	if err != nil {
-		s.t.Errorf("%v: %v", c, err)
+		s.T.Errorf("%v: %v", c, err)
 		return result{}
 	}
 	wait, _ := strconv.Atoi(res.Header.Get("Retry-After"))
@@ -129,26 +133,26 @@ func (s *site) send(c call) result {
 
 // want sends c so many times, one after the other, and requires this result each time.
 func (s *site) want(times int, c call, want result) {
-	s.t.Helper()
+	s.T.Helper()
 	for i := range times {
 		if got := s.send(c); got != want {
-			s.t.Fatalf("request %d of %d, %v: got %+v, want %+v\n%s", i+1, times, c, got, want, strings.Join(s.log.Lines("WARN"), "\n"))
+			s.T.Fatalf("request %d of %d, %v: got %+v, want %+v\n%s", i+1, times, c, got, want, strings.Join(s.Log.Lines("WARN"), "\n"))
 		}
 	}
 }
 
 // wantLimit requires that c passes so many times, and then gets 429 with a wait of retryAfter seconds.
 func (s *site) wantLimit(times int, c call, retryAfter int) {
-	s.t.Helper()
+	s.T.Helper()
 	s.want(times, c, passed)
 	s.want(1, c, limited(retryAfter))
 }
 
 // wantBusy requires that c gets 429, with any wait. The wait after a concurrency limit is random.
 func (s *site) wantBusy(c call) {
-	s.t.Helper()
+	s.T.Helper()
 	if got := s.send(c); got.status != http.StatusTooManyRequests {
-		s.t.Errorf("%v: got %+v, want 429", c, got)
+		s.T.Errorf("%v: got %+v, want 429", c, got)
 	}
 }
 
@@ -166,46 +170,46 @@ func (s *site) whileRunning(times int, c call, test func()) {
 
 // wantMaxBody requires that a body of this size passes, and that one more byte gets 413.
 func (s *site) wantMaxBody(key string, size int) {
-	s.t.Helper()
+	s.T.Helper()
 	upload := bearer("POST /uploads", key)
 	upload.body = strings.Repeat("x", size+1)
 	if got := s.send(upload); got.status != http.StatusRequestEntityTooLarge {
-		s.t.Errorf("%d bytes: got %+v, want 413", size+1, got)
+		s.T.Errorf("%d bytes: got %+v, want 413", size+1, got)
 	}
 	upload.body = upload.body[:size]
 	if got := s.send(upload); got != passed {
-		s.t.Errorf("%d bytes: got %+v, want 200", size, got)
+		s.T.Errorf("%d bytes: got %+v, want 200", size, got)
 	}
 }
 
 // use takes units from a key's windows in one call, in place of that many requests.
 func (s *site) use(key string, units uint32) {
-	s.t.Helper()
+	s.T.Helper()
 	s.wantAllowed(client.CheckRequest{Key: key, Cost: new(units)})
 }
 
 // useMeter takes units from one of a key's meters only.
 func (s *site) useMeter(key, meter string, units uint32) {
-	s.t.Helper()
+	s.T.Helper()
 	s.wantAllowed(client.CheckRequest{Key: key, Cost: client.Cost(0), Meters: client.Meter(meter, units)})
 }
 
 func (s *site) wantAllowed(req client.CheckRequest) {
-	s.t.Helper()
-	d, err := s.newClient().Check(context.Background(), req)
-	s.must(err)
+	s.T.Helper()
+	d, err := s.NewClient().Check(context.Background(), req)
+	s.Must(err)
 	if !d.Allowed {
-		s.t.Fatalf("%+v is denied: %+v", req, d)
+		s.T.Fatalf("%+v is denied: %+v", req, d)
 	}
 }
 
 // used returns what the first window of a key or an organization has counted, or that of its meter.
 func (s *site) used(key, tier, meter string) int {
-	s.t.Helper()
+	s.T.Helper()
 	time.Sleep(100 * time.Millisecond) // nodes give units back after they have sent a denial
-	admin := adminv1.NewAdminServiceClient(s.dial(s.nodes[0].AdminAddr()))
+	admin := adminv1.NewAdminServiceClient(s.Dial(s.Nodes[0].AdminAddr()))
 	resp, err := admin.Inspect(context.Background(), &adminv1.InspectRequest{Key: key, Tier: tier})
-	s.must(err)
+	s.Must(err)
 	windows := resp.GetWindows()
 	for _, m := range resp.GetMeters() {
 		if m.GetName() == meter {
@@ -225,7 +229,7 @@ func (s *site) keys() (n int) {
 
 func (s *site) keysByNode() (keys []int) {
 	synctest.Sleep(100 * time.Millisecond) // for the replicas
-	for _, node := range s.nodes {
+	for _, node := range s.Nodes {
 		keys = append(keys, node.Cluster().Reporter().Status().Keys)
 	}
 	return keys
@@ -233,8 +237,8 @@ func (s *site) keysByNode() (keys []int) {
 
 // restart stops a node cleanly, and waits until a new one has taken its place.
 func (s *site) restart(i int) {
-	s.must(s.nodes[i].Shutdown(context.Background()))
-	s.nodes[i] = nil
-	s.startNode(i)
-	testwait.NoError(s.t, "the cluster settles", s.settled)
+	s.Must(s.Nodes[i].Shutdown(context.Background()))
+	s.Nodes[i] = nil
+	s.StartNode(i)
+	testwait.NoError(s.T, "the cluster settles", s.Settled)
 }

@@ -1,4 +1,4 @@
-package stories
+package sites
 
 import (
 	"fmt"
@@ -146,7 +146,7 @@ func (g generator) lookedUp() *description {
 
 // Each way in gets its own copy of all keys and organizations, so that all can get the same requests.
 
-func keyName(way, key int) string { return fmt.Sprintf("%sway%d_key%d", keyPrefix, way, key) }
+func keyName(way, key int) string { return fmt.Sprintf("sk_live_way%d_key%d", way, key) }
 
 func organizationName(way, organization int) string {
 	return fmt.Sprintf("way%d-org%d", way, organization)

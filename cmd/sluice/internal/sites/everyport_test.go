@@ -1,9 +1,10 @@
-package stories
+package sites
 
 import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 	"github.com/overten/sluice/internal/testkit/racetest"
 	"github.com/overten/sluice/internal/testkit/testrand"
 	"github.com/overten/sluice/limiter/contract"
@@ -35,7 +37,19 @@ type port struct {
 	send func(key string, o order) visible
 }
 
-const portCount = 8
+const (
+	portCount   = 8
+	leaseHeader = "X-RateLimit-Lease"
+)
+
+// visible is what a customer sees of a response. Missing headers are zero.
+type visible struct{ status, limit, left int }
+
+func readResponse(status int, h http.Header) visible {
+	limit, _ := strconv.Atoi(h.Get("X-RateLimit-Limit"))
+	left, _ := strconv.Atoi(h.Get("X-RateLimit-Remaining"))
+	return visible{status, limit, left}
+}
 
 func compareWithModel(t *testing.T, g generator) {
 	// Rounds are never about 10 seconds or a minute apart. Round 13 is the first on the 17th, a billing day.
@@ -47,7 +61,7 @@ func compareWithModel(t *testing.T, g generator) {
 	for way := range portCount {
 		for i, k := range list.keys {
 			if k.lookedUp != nil {
-				s.app.Set(keyName(way, i), list.lookupResponse(way, k.lookedUp))
+				s.App.Set(keyName(way, i), list.lookupResponse(way, k.lookedUp))
 			}
 		}
 	}
@@ -70,7 +84,7 @@ func compareWithModel(t *testing.T, g generator) {
 			for way, p := range ports {
 				got := p.send(keyName(way, o.key), o)
 				if got.status != status || shown != nil && got.limit >= 0 && !slices.Contains(shown, numbers{got.limit, got.left}) {
-					t.Fatalf("round %d, %+v through %s: got %v, want %d with one of %v", round, o, p.name, got, status, shown)
+					t.Fatalf("round %d, %+v through %s: got %+v, want %d with one of %v", round, o, p.name, got, status, shown)
 				}
 			}
 		}
@@ -83,7 +97,7 @@ func compareWithModel(t *testing.T, g generator) {
 
 // compareCounts reads the usage of every key of every port.
 func (s *site) compareCounts(m *model, ports []port) {
-	call := s.jsonCaller(s.nodes[0])
+	call := s.JSONCaller(s.Nodes[0])
 	for way, p := range ports {
 		for i, counts := range m.ofKeys {
 			s.compareCount(call, p.name, &sluicev1.CheckRequest{Key: keyName(way, i)}, counts[0])
@@ -94,10 +108,10 @@ func (s *site) compareCounts(m *model, ports []port) {
 	}
 }
 
-func (s *site) compareCount(call caller, port string, req *sluicev1.CheckRequest, c *count) {
+func (s *site) compareCount(call stacktest.Caller, port string, req *sluicev1.CheckRequest, c *count) {
 	req.Cost, req.Explain, req.Meters = new(uint32), true, map[string]uint32{"exports": 0, "search": 0}
 	res := new(sluicev1.CheckResponse)
-	s.must(call(s.t.Context(), "Check", req, res))
+	s.Must(call(s.T.Context(), "Check", req, res))
 	for _, name := range append([]string{requests}, soldMeters...) {
 		windows := res.GetDecision().GetWindows()
 		if name != requests {
@@ -114,20 +128,20 @@ func (s *site) compareCount(call caller, port string, req *sluicev1.CheckRequest
 		}
 		slices.Sort(got)
 		if slices.Sort(want); !slices.Equal(got, want) {
-			s.t.Fatalf("through %s, %s has used these %s: %q, want %q", port, req.GetKey(), name, got, want)
+			s.T.Fatalf("through %s, %s has used these %s: %q, want %q", port, req.GetKey(), name, got, want)
 		}
 	}
 }
 
 // ports returns portCount ways in. The last one takes any of the others for each request.
 func (s *site) ports(g generator) []port {
-	s.worker = s.jsonCaller(s.nodes[2])
-	overGRPC := s.throughAPI(s.grpcCaller(s.nodes[0]))
-	s.write("gateway.yaml", orderRoutes())
-	withoutPolicy := s.startGateway(s.api)
+	s.worker = s.JSONCaller(s.Nodes[2])
+	overGRPC := s.throughAPI(s.GRPCCaller(s.Nodes[0]))
+	s.Write("gateway.yaml", orderRoutes())
+	withoutPolicy := s.StartGateway(s.api)
 	all := []port{
 		{"gRPC", overGRPC},
-		{"JSON", s.throughAPI(s.jsonCaller(s.nodes[1]))},
+		{"JSON", s.throughAPI(s.JSONCaller(s.Nodes[1]))},
 		{"/v1/auth", s.throughAuth()},
 		{"Envoy's external authorization", s.throughExtAuthz()},
 		{"Envoy's rate limit service", s.throughRateLimit(overGRPC)},
@@ -169,12 +183,12 @@ func orderRoutes() string {
 // release ends a run, if there is one.
 func (s *site) release(lease string) {
 	if lease != "" {
-		s.must(s.worker(s.t.Context(), "Release", &sluicev1.ReleaseRequest{LeaseId: lease}, new(sluicev1.ReleaseResponse)))
+		s.Must(s.worker(s.T.Context(), "Release", &sluicev1.ReleaseRequest{LeaseId: lease}, new(sluicev1.ReleaseResponse)))
 	}
 }
 
 // throughAPI returns a limit of -1 where a decision's own numbers aren't those of the headers.
-func (s *site) throughAPI(call caller) func(string, order) visible {
+func (s *site) throughAPI(call stacktest.Caller) func(string, order) visible {
 	return func(key string, o order) visible {
 		var meters map[string]uint32
 		if o.meter != "" {
@@ -182,13 +196,13 @@ func (s *site) throughAPI(call caller) func(string, order) visible {
 		}
 		cost, check, run := new(uint32(o.cost)), new(sluicev1.CheckResponse), new(sluicev1.AcquireResponse)
 		if o.run {
-			s.must(call(s.t.Context(), "Acquire", &sluicev1.AcquireRequest{
+			s.Must(call(s.T.Context(), "Acquire", &sluicev1.AcquireRequest{
 				Key: key, RunId: fmt.Sprint(s.sent.Add(1)), TtlMs: 60_000, RequestCost: cost, Meters: meters,
 			}, run))
 			s.release(run.GetLeaseId())
 			check.Decision = run.GetDecision()
 		} else {
-			s.must(call(s.t.Context(), "Check", &sluicev1.CheckRequest{Key: key, Cost: cost, Meters: meters}, check))
+			s.Must(call(s.T.Context(), "Check", &sluicev1.CheckRequest{Key: key, Cost: cost, Meters: meters}, check))
 		}
 		d := check.GetDecision()
 		v := visible{status: http.StatusOK, limit: int(d.GetLimit()), left: int(d.GetRemaining())}
@@ -204,45 +218,45 @@ func (s *site) throughAPI(call caller) func(string, order) visible {
 
 func (s *site) throughAuth() func(string, order) visible {
 	return func(key string, o order) visible {
-		h := http.Header{"X-Api-Key": {key}, "X-Sluice-Cost": {o.costText()}, "X-Sluice-Token": {token}}
-		res, body, err := s.client.do(s.t.Context(), http.MethodGet, "http://"+s.nodes[2].HTTPAddr()+"/v1/auth?lease="+o.leaseFlag(), h, nil)
-		s.must(err)
+		h := http.Header{"X-Api-Key": {key}, "X-Sluice-Cost": {o.costText()}, "X-Sluice-Token": {stacktest.Token}}
+		res, _, err := s.client.Do(s.T.Context(), http.MethodGet, "http://"+s.Nodes[2].HTTPAddr()+"/v1/auth?lease="+o.leaseFlag(), h, nil)
+		s.Must(err)
 		s.release(res.Header.Get(leaseHeader))
-		return readResponse(res.StatusCode, res.Header, body)
+		return readResponse(res.StatusCode, res.Header)
 	}
 }
 
 func (s *site) throughExtAuthz() func(string, order) visible {
-	client := authv3.NewAuthorizationClient(s.dialGRPC(s.nodes[0]))
+	client := authv3.NewAuthorizationClient(s.DialGRPC(s.Nodes[0]))
 	return func(key string, o order) visible {
-		res, err := client.Check(s.t.Context(), &authv3.CheckRequest{Attributes: &authv3.AttributeContext{
+		res, err := client.Check(s.T.Context(), &authv3.CheckRequest{Attributes: &authv3.AttributeContext{
 			ContextExtensions: map[string]string{"cost": o.costText(), "lease": o.leaseFlag()},
 			Request: &authv3.AttributeContext_Request{
 				Http: &authv3.AttributeContext_HttpRequest{Headers: map[string]string{"x-api-key": key}},
 			},
 		}})
-		s.must(err)
+		s.Must(err)
 		if d := res.GetDeniedResponse(); d != nil {
-			return readResponse(int(d.GetStatus().GetCode()), headerOf(d.GetHeaders()), []byte(d.GetBody()))
+			return readResponse(int(d.GetStatus().GetCode()), stacktest.HeaderOf(d.GetHeaders()))
 		}
-		s.release(headerOf(res.GetOkResponse().GetHeaders()).Get(leaseHeader))
-		return readResponse(http.StatusOK, headerOf(res.GetOkResponse().GetResponseHeadersToAdd()), nil)
+		s.release(stacktest.HeaderOf(res.GetOkResponse().GetHeaders()).Get(leaseHeader))
+		return readResponse(http.StatusOK, stacktest.HeaderOf(res.GetOkResponse().GetResponseHeadersToAdd()))
 	}
 }
 
 // throughRateLimit leaves to another port what this protocol can't say: meters, runs, and that a cost
 // above 1 is no report about an earlier request.
 func (s *site) throughRateLimit(other func(string, order) visible) func(string, order) visible {
-	client := ratelimitv3.NewRateLimitServiceClient(s.dialGRPC(s.nodes[1]))
+	client := ratelimitv3.NewRateLimitServiceClient(s.DialGRPC(s.Nodes[1]))
 	return func(key string, o order) visible {
 		if o.meter != "" || o.run || o.cost > 1 {
 			return other(key, o)
 		}
-		res, err := client.ShouldRateLimit(s.t.Context(), &ratelimitv3.RateLimitRequest{
+		res, err := client.ShouldRateLimit(s.T.Context(), &ratelimitv3.RateLimitRequest{
 			Domain:      "api",
 			Descriptors: []*commonv3.RateLimitDescriptor{{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: "api_key", Value: key}}}},
 		})
-		s.must(err)
+		s.Must(err)
 		status, h := http.StatusOK, http.Header{}
 		if res.GetOverallCode() != ratelimitv3.RateLimitResponse_OK {
 			status = http.StatusTooManyRequests
@@ -250,18 +264,18 @@ func (s *site) throughRateLimit(other func(string, order) visible) func(string, 
 		for _, header := range res.GetResponseHeadersToAdd() {
 			h.Add(header.GetKey(), header.GetValue())
 		}
-		return readResponse(status, h, res.GetRawBody())
+		return readResponse(status, h)
 	}
 }
 
 func (s *site) throughGateway(url string) func(string, order) visible {
 	return func(key string, o order) visible {
-		res, body, err := s.client.do(s.t.Context(), http.MethodGet, url+o.path(), http.Header{"X-Api-Key": {key}}, nil)
-		s.must(err)
+		res, _, err := s.client.Do(s.T.Context(), http.MethodGet, url+o.path(), http.Header{"X-Api-Key": {key}}, nil)
+		s.Must(err)
 		if o.run { // the gateway ends it after the response
 			time.Sleep(20 * time.Millisecond)
 			synctest.Wait()
 		}
-		return readResponse(res.StatusCode, res.Header, body)
+		return readResponse(res.StatusCode, res.Header)
 	}
 }

@@ -1,4 +1,4 @@
-package stories
+package sites
 
 import (
 	"net/http"
@@ -20,16 +20,16 @@ func TestTheReadmesResponse(t *testing.T) {
 	for _, policyText := range []string{snippet.FindStringSubmatch(readme)[1], readFile(t, "../demo/policy.yaml")} {
 		onSite(t, policyText, "policy: policy.yaml", func(s *site) {
 			s.want(10, bearer("/verify", key), passed)
-			res, body, err := s.client.do(s.t.Context(), http.MethodGet, s.gateways[0]+"/verify", http.Header{"Authorization": {"Bearer " + key}}, nil)
-			s.must(err)
+			res, body, err := s.client.Do(s.T.Context(), http.MethodGet, s.gateways[0]+"/verify", http.Header{"Authorization": {"Bearer " + key}}, nil)
+			s.Must(err)
 			if res.StatusCode != http.StatusTooManyRequests || string(body) != shownBody {
-				s.t.Errorf("got %s with %q, and the README shows %q", res.Status, body, shownBody)
+				s.T.Errorf("got %s with %q, and the README shows %q", res.Status, body, shownBody)
 			}
 			for line := range strings.SplitSeq(shownHeaders, "\n") {
 				name, value, _ := strings.Cut(line, ": ")
 				got := res.Header.Get(name)
 				if got == "" || got != value && name != "X-RateLimit-Reset" { // which depends on the date
-					s.t.Errorf("%s is %q, and the README shows %q", name, got, value)
+					s.T.Errorf("%s is %q, and the README shows %q", name, got, value)
 				}
 			}
 		})

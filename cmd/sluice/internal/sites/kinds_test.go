@@ -1,4 +1,4 @@
-package stories
+package sites
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -48,7 +49,7 @@ func TestEachKindOnEveryPort(t *testing.T) {
 					got = append(got, passes("sk_"+port+"_"+tier, tier))
 				}
 				if fmt.Sprint(got) != "[true true true false]" {
-					s.t.Errorf("%s, %s: %v", port, tier, got)
+					s.T.Errorf("%s, %s: %v", port, tier, got)
 				}
 			}
 		}
@@ -61,28 +62,28 @@ func TestBoundariesAreTheSameOnEveryNode(t *testing.T) {
 		quarter := time.Now().Truncate(10 * time.Minute).Add(10 * time.Minute)
 		s.want(3, bearer("/", "sk_fixed"), passed)
 		s.want(3, bearer("/", "sk_zoned"), passed)
-		for i := range s.nodes {
+		for i := range s.Nodes {
 			s.restart(i)
 		}
 		time.Sleep(333 * time.Millisecond)
-		for _, node := range s.nodes {
+		for _, node := range s.Nodes {
 			check := func(req *sluicev1.CheckRequest) *sluicev1.Decision {
-				res, err := sluicev1.NewRateLimiterServiceClient(s.dialGRPC(node)).Check(context.Background(), req)
-				s.must(err)
+				res, err := sluicev1.NewRateLimiterServiceClient(s.DialGRPC(node)).Check(context.Background(), req)
+				s.Must(err)
 				return res.GetDecision()
 			}
 			d := check(&sluicev1.CheckRequest{Key: "sk_fixed"})
 			if d.GetAllowed() || d.GetResetUnix() != quarter.Unix() || d.ResetOffset == nil || d.GetCalendarReset() || d.GetDeniedCalendar() != 0 {
-				s.t.Errorf("the fixed window: %v", d)
+				s.T.Errorf("the fixed window: %v", d)
 			}
 			d = check(&sluicev1.CheckRequest{Key: "sk_zoned", Explain: true})
 			if d.GetResetUnix() != pacificMidnight.Unix() || d.GetResetOffset() != -8*3600 || d.GetCalendarReset() ||
 				d.GetDeniedCalendar() != sluicev1.Calendar_CALENDAR_DAY || d.GetWindows()[0].GetEndsUnix() != pacificMidnight.Unix() {
-				s.t.Errorf("the quota: %v", d)
+				s.T.Errorf("the quota: %v", d)
 			}
 			w := check(&sluicev1.CheckRequest{Key: "sk_zoned", Meters: map[string]uint32{"tokens": 1}}).GetWindows()[0]
 			if w.GetEndsUnix() != pacificMidnight.Unix() || w.GetPeriodEnd().GetUnix() != pacificMidnight.Unix() {
-				s.t.Errorf("the quota's window in a denial: %v", w)
+				s.T.Errorf("the quota's window in a denial: %v", w)
 			}
 		}
 	})
@@ -92,16 +93,16 @@ func TestFixedWindowFollowsTheTimeZone(t *testing.T) {
 	policy := strings.Replace(kindsPolicy, "per: 10m, fixed: true}]", "per: 1h, fixed: true}], time_zone: Asia/Kolkata", 1)
 	onSite(t, policy, kindsGateway, func(s *site) {
 		s.want(3, bearer("/", "sk_fixed"), passed)
-		for _, node := range s.nodes {
-			res, err := sluicev1.NewRateLimiterServiceClient(s.dialGRPC(node)).Check(context.Background(), &sluicev1.CheckRequest{Key: "sk_fixed"})
-			s.must(err)
+		for _, node := range s.Nodes {
+			res, err := sluicev1.NewRateLimiterServiceClient(s.DialGRPC(node)).Check(context.Background(), &sluicev1.CheckRequest{Key: "sk_fixed"})
+			s.Must(err)
 			d := res.GetDecision()
 			if end := time.Unix(d.GetResetUnix(), 0).UTC(); end.Format("15:04") != "00:30" || d.GetResetOffset() != 19800 || d.GetDeniedCalendar() != 0 {
-				s.t.Errorf("the decision: %v", d)
+				s.T.Errorf("the decision: %v", d)
 			}
-			resp, err := adminv1.NewAdminServiceClient(s.dial(node.AdminAddr())).Inspect(context.Background(), &adminv1.InspectRequest{Key: "sk_fixed"})
-			if s.must(err); !strings.Contains(resp.GetVerdict().GetSentences()[0], "until 2000-01-01 06:00 +05:30") {
-				s.t.Errorf("the verdict is %q", resp.GetVerdict().GetSentences())
+			resp, err := adminv1.NewAdminServiceClient(s.Dial(node.AdminAddr())).Inspect(context.Background(), &adminv1.InspectRequest{Key: "sk_fixed"})
+			if s.Must(err); !strings.Contains(resp.GetVerdict().GetSentences()[0], "until 2000-01-01 06:00 +05:30") {
+				s.T.Errorf("the verdict is %q", resp.GetVerdict().GetSentences())
 			}
 		}
 	})
@@ -116,17 +117,17 @@ func TestMessagesOfEachKind(t *testing.T) {
 			"zoned":  {"has used up its daily quota of requests. It renews on 2000-01-01 at 00:00 -08:00.", "until 2000-01-01 00:00 -08:00"},
 		} {
 			s.want(3, bearer("/", "sk_"+kind), passed)
-			h := http.Header{"X-Api-Key": {"sk_" + kind}, "X-Sluice-Token": {token}}
-			for _, url := range []string{s.gateways[0] + "/", "http://" + s.nodes[0].HTTPAddr() + "/v1/auth"} {
-				_, body, err := s.client.do(context.Background(), http.MethodGet, url, h, nil)
-				if s.must(err); !strings.Contains(string(body), want.message) {
-					s.t.Errorf("%s at %s: %s", kind, url, body)
+			h := http.Header{"X-Api-Key": {"sk_" + kind}, "X-Sluice-Token": {stacktest.Token}}
+			for _, url := range []string{s.gateways[0] + "/", "http://" + s.Nodes[0].HTTPAddr() + "/v1/auth"} {
+				_, body, err := s.client.Do(context.Background(), http.MethodGet, url, h, nil)
+				if s.Must(err); !strings.Contains(string(body), want.message) {
+					s.T.Errorf("%s at %s: %s", kind, url, body)
 				}
 			}
-			for _, node := range s.nodes {
-				resp, err := adminv1.NewAdminServiceClient(s.dial(node.AdminAddr())).Inspect(context.Background(), &adminv1.InspectRequest{Key: "sk_" + kind})
-				if s.must(err); !strings.Contains(resp.GetVerdict().GetSentences()[0], want.verdict) {
-					s.t.Errorf("%s: the verdict is %q", kind, resp.GetVerdict().GetSentences())
+			for _, node := range s.Nodes {
+				resp, err := adminv1.NewAdminServiceClient(s.Dial(node.AdminAddr())).Inspect(context.Background(), &adminv1.InspectRequest{Key: "sk_" + kind})
+				if s.Must(err); !strings.Contains(resp.GetVerdict().GetSentences()[0], want.verdict) {
+					s.T.Errorf("%s: the verdict is %q", kind, resp.GetVerdict().GetSentences())
 				}
 			}
 		}
@@ -141,19 +142,19 @@ func TestUsageOfEachKind(t *testing.T) {
 			req.Organizations = append(req.Organizations, &sluicev1.Organization{Id: kind})
 		}
 		time.Sleep(15 * time.Second)
-		for i, node := range s.nodes {
-			set, err := adminv1.NewUsageAdminServiceClient(s.dial(node.AdminAddr())).SetUsage(ctx, &adminv1.SetUsageRequest{
+		for i, node := range s.Nodes {
+			set, err := adminv1.NewUsageAdminServiceClient(s.Dial(node.AdminAddr())).SetUsage(ctx, &adminv1.SetUsageRequest{
 				Counts: []*adminv1.UsageCount{{Organization: "zoned", Calendar: "calendar_day", Used: new(uint32(i))}},
 			})
-			if s.must(err); set.GetResults()[0].GetChange().GetResetUnix() != pacificMidnight.Unix() {
-				s.t.Errorf("setting the count: %v", set)
+			if s.Must(err); set.GetResults()[0].GetChange().GetResetUnix() != pacificMidnight.Unix() {
+				s.T.Errorf("setting the count: %v", set)
 			}
-			resp, err := sluicev1.NewUsageServiceClient(s.dialGRPC(node)).Usage(ctx, req)
-			s.must(err)
+			resp, err := sluicev1.NewUsageServiceClient(s.DialGRPC(node)).Usage(ctx, req)
+			s.Must(err)
 			of := func(i int) *sluicev1.WindowUsage { return resp.GetResults()[i].GetUsage().GetWindows()[0] }
 			if of(0).GetUsed() != 2 || of(0).GetRefill().GetPerMs() != 10_000 || !of(1).GetFixed() || of(1).GetResetUnix()%600 != 0 ||
 				of(2).GetUsed() != uint32(i) || of(2).GetResetUnix() != pacificMidnight.Unix() || of(2).GetResetOffset() != -8*3600 {
-				s.t.Errorf("the usage is %v", resp)
+				s.T.Errorf("the usage is %v", resp)
 			}
 		}
 	})

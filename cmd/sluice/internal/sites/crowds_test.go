@@ -1,4 +1,4 @@
-package stories
+package sites
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/stacktest"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/limiter/keyname"
@@ -83,13 +84,13 @@ routes:
 							allowed.add(key, item, address, "acme")
 						case http.StatusTooManyRequests:
 						default:
-							s.t.Errorf("got %+v", got)
+							s.T.Errorf("got %+v", got)
 						}
 					}
 				})
 				want := func(name, key, tier, meter string, limit int) {
 					if n, used := allowed.n[name], s.used(key, tier, meter); n > limit || used != n {
-						s.t.Errorf("%s: %d allowed and %d counted in %q, with a limit of %d", name, n, used, meter, limit)
+						s.T.Errorf("%s: %d allowed and %d counted in %q, with a limit of %d", name, n, used, meter, limit)
 					}
 				}
 				want("acme", "acme", policy.OrganizationTier, "", 300)
@@ -101,7 +102,7 @@ routes:
 					want(key, key, "", "calls", 90)
 				}
 				if n := allowed.n; n["acme"] != 300 || n["sk_live_0"] != 90 || n["0"] != 40 || n["192.0.2.0"] != 120 {
-					s.t.Errorf("some limits were not reached: %v", n)
+					s.T.Errorf("some limits were not reached: %v", n)
 				}
 			})
 		})
@@ -133,7 +134,7 @@ routes: [{pattern: "/items/{id}", meters: {calls: 1}, also: [{tier: item, by: [{
 					status := []int{200, 200, 200, 200, 200, 201, 404, 400, 500, 503}[random.IntN(10)]
 					path, sleep := []string{"/", "/items/1", "/items/2"}[random.IntN(3)], time.Duration(random.IntN(600))*time.Millisecond
 					if got := s.send(bearer(path, key, statusHeader, fmt.Sprint(status), sleepHeader, sleep.String())); got.status != status {
-						s.t.Errorf("got %+v, want %d", got, status)
+						s.T.Errorf("got %+v, want %d", got, status)
 					}
 					if served.add(key); status < 300 || status == 404 {
 						charged.add(key)
@@ -141,21 +142,21 @@ routes: [{pattern: "/items/{id}", meters: {calls: 1}, also: [{tier: item, by: [{
 				}
 			})
 		})
-		for i := range s.nodes {
+		for i := range s.Nodes {
 			time.Sleep(2 * time.Second)
 			s.restart(i)
 		}
 		restarted.Store(true)
 		all.Wait()
 		if month := s.used("acme", policy.OrganizationTier, "calls"); month != charged.n["sk_live_0"] {
-			s.t.Errorf("the organization's month has %d of %d charged responses", month, charged.n["sk_live_0"])
+			s.T.Errorf("the organization's month has %d of %d charged responses", month, charged.n["sk_live_0"])
 		}
-		for _, line := range s.log.Lines("settle") {
-			s.t.Errorf("in the log: %s", line)
+		for _, line := range s.Log.Lines("settle") {
+			s.T.Errorf("in the log: %s", line)
 		}
 		for key, n := range served.n {
 			if month, hour := s.used(key, "", "calls"), s.used(key, "", ""); month != charged.n[key] || hour != n {
-				s.t.Errorf("%s: the month has %d of %d charged responses, and the hour %d of %d requests", key, month, charged.n[key], hour, n)
+				s.T.Errorf("%s: the month has %d of %d charged responses, and the hour %d of %d requests", key, month, charged.n[key], hour, n)
 			}
 		}
 	})
@@ -200,10 +201,10 @@ func TestFloodOfItemsLeavesRoomForCustomers(t *testing.T) {
 		// A node that is three quarters full still gets replicas from the others, until they are too. So only
 		// the last one stops there. On top come the customer's share of that node, and replicas of its
 		// shares of the two others.
-		const share = maxKeys / 48
+		const share = stacktest.MaxKeys / 48
 		keys := s.keysByNode()
-		if least := slices.Min(keys); rejected.Load() == 0 || least < maxKeys*3/4 || least > maxKeys*3/4+3*(share+1) || slices.Max(keys) > maxKeys {
-			s.t.Fatalf("%d items were rejected, and the nodes have %d keys", rejected.Load(), keys)
+		if least := slices.Min(keys); rejected.Load() == 0 || least < stacktest.MaxKeys*3/4 || least > stacktest.MaxKeys*3/4+3*(share+1) || slices.Max(keys) > stacktest.MaxKeys {
+			s.T.Fatalf("%d items were rejected, and the nodes have %d keys", rejected.Load(), keys)
 		}
 		var denied atomic.Int64
 		crowd(func(caller int, _ *rand.Rand) {
@@ -214,17 +215,17 @@ func TestFloodOfItemsLeavesRoomForCustomers(t *testing.T) {
 			}
 		})
 		if denied.Load() > 0 {
-			s.t.Errorf("%d other customers were denied", denied.Load())
+			s.T.Errorf("%d other customers were denied", denied.Load())
 		}
 		s.want(1, callOf("/public"), passed)
 		s.want(1, bearer("/items/new", "sk_live_member"), passed)
 		s.want(1, bearer("/runs/other", "sk_live_member"), passed)
-		if problems := fmt.Sprint(s.nodes[0].Cluster().Reporter().Status().Problems); !strings.Contains(problems, "new items") || strings.Contains(problems, "new keys") {
-			s.t.Errorf("the node's problems are %s", problems)
+		if problems := fmt.Sprint(s.Nodes[0].Cluster().Reporter().Status().Problems); !strings.Contains(problems, "new items") || strings.Contains(problems, "new keys") {
+			s.T.Errorf("the node's problems are %s", problems)
 		}
 		s.want(1, bearer("/items/first", "sk_live_large"), passed)
 		if got := s.send(bearer("/items/first", "sk_live_large")); got.status != http.StatusTooManyRequests {
-			s.t.Errorf("an item from before the flood has lost its count: got %+v", got)
+			s.T.Errorf("an item from before the flood has lost its count: got %+v", got)
 		}
 	})
 }
@@ -238,14 +239,14 @@ func TestDeniedRequestsLeaveNoKeys(t *testing.T) {
 			time.Sleep(20 * time.Millisecond) // so that the nodes forget which key was denied last
 			for key, want := range map[string]int{"sk_live_small": 429, "sk_live_member": 429, "sk_live_revoked": 401} {
 				if got := s.send(bearer(fmt.Sprint([]string{"/items/", "/runs/"}[id%2], id), key)); got.status != want {
-					s.t.Fatalf("%s: got %+v", key, got)
+					s.T.Fatalf("%s: got %+v", key, got)
 				}
 			}
 			if id%50 == 0 {
 				time.Sleep(2 * time.Second)
 			}
 			if keys := s.keys(); keys != before {
-				s.t.Fatalf("the nodes have %d keys after ID %d, and had %d", keys, id, before)
+				s.T.Fatalf("the nodes have %d keys after ID %d, and had %d", keys, id, before)
 			}
 		}
 	})
@@ -262,15 +263,15 @@ routes: [{pattern: "/items/{id}", also: [{tier: item, by: [{path: id}]}, {tier: 
 		before := s.keys()
 		for id := range 200 {
 			if got := s.send(bearer(fmt.Sprint("/items/", id), "sk_live_large")); got.status != http.StatusTooManyRequests {
-				s.t.Fatalf("got %+v", got)
+				s.T.Fatalf("got %+v", got)
 			}
 		}
 		if keys := s.keys(); keys > before+2 { // the first item and its replica
-			s.t.Errorf("the nodes have %d keys, and had %d", keys, before)
+			s.T.Errorf("the nodes have %d keys, and had %d", keys, before)
 		}
 		time.Sleep(time.Minute)
 		if keys := s.keys(); keys != before {
-			s.t.Errorf("a minute later the nodes have %d keys, and had %d", keys, before)
+			s.T.Errorf("a minute later the nodes have %d keys, and had %d", keys, before)
 		}
 	})
 }
@@ -308,8 +309,8 @@ keys:
 			time.Sleep(time.Second)
 			s.want(1, c, passed)
 		}
-		for _, line := range s.log.Lines("WARN") {
-			s.t.Errorf("in the log: %s", line)
+		for _, line := range s.Log.Lines("WARN") {
+			s.T.Errorf("in the log: %s", line)
 		}
 	})
 }
@@ -321,7 +322,7 @@ func TestConcurrentDenialsAllWaitForOneLock(t *testing.T) {
 		s.want(5, c, passed)
 		crowd(func(int, *rand.Rand) {
 			if got := s.send(c); got != limited(30) {
-				s.t.Errorf("got %+v, want a wait of 30 s", got)
+				s.T.Errorf("got %+v, want a wait of 30 s", got)
 			}
 		})
 		time.Sleep(30 * time.Second)

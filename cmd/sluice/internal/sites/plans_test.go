@@ -1,4 +1,4 @@
-package stories
+package sites
 
 import (
 	"fmt"
@@ -35,8 +35,8 @@ func TestPlans(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, readPlan(t, name, "policy.yaml"), readPlan(t, name, "gateway.yaml"), func(s *site) {
 				test(s)
-				for _, line := range s.log.Lines("_example_") {
-					s.t.Errorf("an API key is in the log: %s", line)
+				for _, line := range s.Log.Lines("_example_") {
+					s.T.Errorf("an API key is in the log: %s", line)
 				}
 			})
 		})
@@ -96,7 +96,7 @@ func freeFailures(s *site) {
 	}
 	wantMonth := func(c call) {
 		if got := s.send(c); got.status != http.StatusTooManyRequests || got.retryAfter < 30*86400 {
-			s.t.Fatalf("%v: got %+v, want 429 until the end of January", c, got)
+			s.T.Fatalf("%v: got %+v, want 429 until the end of January", c, got)
 		}
 	}
 	s.want(10, with("/quote", hobby1, statusHeader, "500"), result{status: 500})
@@ -129,7 +129,7 @@ func aiModels(s *site) {
 	time.Sleep(time.Minute)
 	s.want(1, ask("lumen-large", 1911), passed) // 30,890 credits were used before
 	if got := s.send(ask("lumen-small", 1)); got.status != http.StatusTooManyRequests || got.retryAfter < 30*86400 {
-		s.t.Fatalf("with no credits left: got %+v", got)
+		s.T.Fatalf("with no credits left: got %+v", got)
 	}
 }
 

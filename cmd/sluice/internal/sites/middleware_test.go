@@ -1,4 +1,4 @@
-package stories
+package sites
 
 import (
 	"net/http"
@@ -20,12 +20,12 @@ keys: [{sha256: HASH(sk_live_slow), tier: slow}]
 `
 	onSite(t, tiers, "policy: policy.yaml", func(s *site) {
 		for i := range s.gateways {
-			limit, err := httplimit.New(s.newClient(), httplimit.Config{
-				KeyFrom: []httplimit.KeySource{httplimit.FromQuery("key")}, OnDenial: client.Meter("lockout", 1), Log: s.logger(),
+			limit, err := httplimit.New(s.NewClient(), httplimit.Config{
+				KeyFrom: []httplimit.KeySource{httplimit.FromQuery("key")}, OnDenial: client.Meter("lockout", 1), Log: s.Logger(),
 				Cost: func(r *http.Request) uint32 { return map[string]uint32{"/": 1, "/peek": 0}[r.URL.Path] },
 			})
-			s.must(err)
-			s.gateways[i] = s.serve(limit(http.HandlerFunc(siteAPI)))
+			s.Must(err)
+			s.gateways[i] = s.Serve(limit(http.HandlerFunc(siteAPI)))
 		}
 		s.wantLimit(2, callOf("/?key=sk_live_a"), 30)
 		s.want(3, callOf("/peek?key=sk_live_b"), passed)
@@ -59,11 +59,11 @@ keys:
 `
 	onSite(t, tiers, "policy: policy.yaml", func(s *site) {
 		for i := range s.gateways {
-			limit, err := httplimit.New(s.newClient(), httplimit.Config{
-				KeyFrom: []httplimit.KeySource{httplimit.FromQuery("key")}, OnDenial: client.Meter("lockout", 1), Log: s.logger(),
+			limit, err := httplimit.New(s.NewClient(), httplimit.Config{
+				KeyFrom: []httplimit.KeySource{httplimit.FromQuery("key")}, OnDenial: client.Meter("lockout", 1), Log: s.Logger(),
 			})
-			s.must(err)
-			s.gateways[i] = s.serve(limit(http.HandlerFunc(siteAPI)))
+			s.Must(err)
+			s.gateways[i] = s.Serve(limit(http.HandlerFunc(siteAPI)))
 		}
 		s.wantLimit(2, callOf("/?key=sk_live_a"), 30)
 		s.want(1, callOf("/?key=sk_live_b"), passed)

@@ -1,4 +1,4 @@
-package stories
+package sites
 
 import (
 	"maps"
@@ -50,10 +50,10 @@ func TestPricePage(t *testing.T) {
 func runSnippets(t *testing.T, text string, test func(*site)) {
 	files := mergeSnippets(t, text)
 	onSite(t, files["policy.yaml"], files["gateway.yaml"], func(s *site) {
-		cfg, err := config.Open(filepath.Join(s.dir, "gateway.yaml")).Load()
-		s.must(err)
+		cfg, err := config.Open(filepath.Join(s.Dir, "gateway.yaml")).Load()
+		s.Must(err)
 		for _, mistake := range append(cfg.Unusable(), cfg.Mistakes()...) {
-			s.t.Errorf("sluice gateway check would warn: %+v", mistake)
+			s.T.Errorf("sluice gateway check would warn: %+v", mistake)
 		}
 		test(s)
 	})
