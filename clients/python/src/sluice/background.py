@@ -127,9 +127,15 @@ class Background:
         return result  # type: ignore[no-any-return]
 
     def _run(self) -> None:
-        with self._running:
-            while self._turn():
-                pass
+        # After stop(), each call starts a thread. If another one is still running, that one takes the call.
+        while self._running.acquire(blocking=False):
+            try:
+                while self._turn():
+                    pass
+            finally:
+                self._running.release()
+            if not self._inbox:
+                return
 
     def _turn(self) -> bool:
         """Runs the alarms that are due, or else one function, or else waits. Returns False if the thread should end."""
