@@ -3,6 +3,17 @@ from collections.abc import Iterator
 import pytest
 from cluster import Cluster
 
+from sluice.process import open_engines
+
+
+@pytest.fixture(autouse=True)
+def end_clients() -> Iterator[None]:
+    """Ends the clients that a test leaves open. Otherwise their threads and reconnects slow down all later tests."""
+    earlier = set(open_engines)
+    yield
+    for engine in set(open_engines) - earlier:
+        engine.end().result()
+
 
 @pytest.fixture(scope="session")
 def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:

@@ -51,8 +51,8 @@ def test_jobs_go_on_while_a_node_hangs(nodes):
 
     async def main():
         started = asyncio.Semaphore(0)
-        async with client(nodes, timeout=2) as limiter:
-            jobs = [asyncio.create_task(job(limiter, started)) for _ in range(6)]
+        async with client(nodes, timeout=2) as limiter, asyncio.TaskGroup() as tasks:
+            jobs = [tasks.create_task(job(limiter, started)) for _ in range(6)]
             for _ in jobs:
                 await started.acquire()
             nodes.nodes[0].hang()
@@ -61,7 +61,6 @@ def test_jobs_go_on_while_a_node_hangs(nodes):
             with pytest.raises(LimitReached):  # all six still have their slots
                 async with limiter.run("jobs", tier="=100000/1m;6"):
                     pass
-            await asyncio.gather(*jobs)
 
     try:
         asyncio.run(main())

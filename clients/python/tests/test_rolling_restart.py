@@ -64,13 +64,14 @@ async def long_run(limiter, started, over):
 
 def test_rolling_restart(nodes):
     async def main():
-        async with client(nodes, timeout=TIMEOUT) as limiter:
+        async with client(nodes, timeout=TIMEOUT) as limiter, asyncio.TaskGroup() as tasks:
             traffic = Traffic(limiter)
             started = asyncio.Semaphore(0)
-            runs = [asyncio.create_task(long_run(limiter, started, traffic.over)) for _ in range(10)]
+            runs = [tasks.create_task(long_run(limiter, started, traffic.over)) for _ in range(10)]
             for _ in runs:
                 await started.acquire()
-            work = [asyncio.create_task(traffic.send()), asyncio.create_task(traffic.short_runs())]
+            tasks.create_task(traffic.send())
+            tasks.create_task(traffic.short_runs())
             for node in nodes.nodes:
                 await asyncio.to_thread(node.stop)
                 node.start()
@@ -83,7 +84,6 @@ def test_rolling_restart(nodes):
             nodes.nodes[0].wake()
             await asyncio.sleep(3)
             traffic.over.set()
-            await asyncio.gather(*runs, *work)
             return traffic, hung_at
 
     try:
