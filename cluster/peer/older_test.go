@@ -74,10 +74,13 @@ func TestAnOldReleaseIsRejectedUntilItIsUpgraded(t *testing.T) {
 // 0.6.0 rejects a policy with one of these fields unless every member announces it.
 func TestHelloHasWhatThePreviousReleaseAsksFor(t *testing.T) {
 	got := new(Transport).newHello("b").GetAbilities()
-	for _, want := range []string{"policy:any_key", "policy:burst", "policy:fixed", "policy:time_zone"} {
-		if !slices.Contains(got, want) {
-			t.Errorf("the abilities %q lack %q", got, want)
-		}
+	want := []string{
+		"policy:any_key", "policy:burst", "policy:fixed", "policy:time_zone", // those that 0.6.0 knows
+		"policy:spelled-out values", "policy:YAML aliases", "policy:unlimited", "policy:none",
+		"policy:tiers without windows", "policy:keys without a tier",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the abilities are %q, want %q", got, want)
 	}
 }
 
