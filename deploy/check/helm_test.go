@@ -255,9 +255,12 @@ func rejectFilesWithHelm(o operator) {
 	o.want(nodesObject, imagePath, "sluice:new")
 	o.want("pods", ".items", "[]")
 
-	// Within a release, a change of values needs no pod.
-	if out, err := o.try("helm upgrade sluice deploy/chart --namespace limits --dry-run=server"); err != nil || strings.Contains(out, "sluice-check") {
-		o.t.Errorf("%v\n%s", err, out)
+	// With the same chart, only another image needs the check.
+	for tag, isChecked := range map[string]bool{"new": false, "newer": true} {
+		out, err := o.try("helm upgrade sluice deploy/chart --namespace limits --dry-run=server --set image.tag=" + tag)
+		if err != nil || strings.Contains(out, "sluice-check") != isChecked {
+			o.t.Errorf("image %s: %v\n%s", tag, err, out)
+		}
 	}
 }
 

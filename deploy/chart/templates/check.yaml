@@ -1,12 +1,16 @@
 {{- /*
-Before an upgrade to another release changes anything, the new image checks the new policy and the gateway's configuration.
+Before an upgrade to another image or chart version changes anything, the new image checks the new policy and the gateway's configuration.
 A pod can't start with a file that it rejects, so such a file must not reach the running pods.
 
 helm template renders an installation, so it leaves these objects out.
 */ -}}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sluice.fullname" .) }}
-{{- $running := get (($live.metadata).labels | default dict) "helm.sh/chart" }}
-{{- if and .Release.IsUpgrade (ne $running (get (include "sluice.labels" . | fromYaml) "helm.sh/chart")) }}
+{{- $sameChart := eq (get (($live.metadata).labels | default dict) "helm.sh/chart") (get (include "sluice.labels" . | fromYaml) "helm.sh/chart") }}
+{{- $sameImage := false }}
+{{- range ((($live.spec).template).spec).containers }}
+{{- $sameImage = or $sameImage (eq .image (include "sluice.image" $)) }}
+{{- end }}
+{{- if and .Release.IsUpgrade (not (and $sameChart $sameImage)) }}
 {{- $name := printf "%s-check" (include "sluice.fullname" .) }}
 {{- $hasGateway := (.Values.gateway).enabled }}
 {{- $checks := dict "policy" "/etc/sluice/policy/policy.yaml" }}
