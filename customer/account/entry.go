@@ -65,9 +65,9 @@ func OfEntry(p *policy.Policy, e *Entry) (Plan, error) {
 	return plan, nil
 }
 
-// OfLookup is OfEntry for an entry that comes from the application. Custom limits without a tier can't
-// say that a meter is unlimited or not sold, so they don't unlock one that the default tier lacks. That is
-// left to the organization if the key has one.
+// OfLookup is OfEntry for an entry that comes from the application. It also applies
+// [policy.Policy.WithoutUnsold], except to a key whose requests count for an organization too. For such a
+// key, the organization's plan decides which meters are sold.
 func OfLookup(p *policy.Policy, e *Entry) (Plan, error) {
 	plan, err := OfEntry(p, e)
 	if plan.Organization.Tier = p.WithoutUnsold(plan.Organization.Tier); plan.Counts != BothCounts {

@@ -30,11 +30,11 @@ func CustomLimitsOf(t *limiter.Tier) string {
 	return ""
 }
 
-// LookupName returns the text by which [Policy.OfLookup] finds the tier of a looked-up key or organization,
-// with its renewal day. Nodes and gateways send it to each other.
+// LookupName returns the name that nodes and gateways send each other for the tier of a looked-up key or
+// organization. It includes the renewal day. [Policy.OfLookup] turns it back into the tier.
 func LookupName(t *limiter.Tier) string {
 	if IsCallLimits(t.Name()) {
-		return t.Name() // whoever has looked the key up applies WithoutUnsold
+		return t.Name() // without the unsold layer, which the receiver adds
 	}
 	return t.Ref()
 }
@@ -70,8 +70,9 @@ func (p *Policy) OfLookup(named string) (*limiter.Tier, error) {
 // unsoldLayer is the layer of a result of [Policy.WithoutUnsold].
 const unsoldLayer = "unsold"
 
-// WithoutUnsold returns custom limits without a tier, t, with the meters excluded that the default tier
-// excludes and t doesn't name. It returns any other tier as it is. t may be nil.
+// WithoutUnsold keeps custom limits from unlocking a meter by omitting it. If t is custom limits without
+// a tier, the result denies each meter that is none in the default tier, unless t has windows for it.
+// Any other t, including nil, is returned unchanged.
 func (p *Policy) WithoutUnsold(t *limiter.Tier) *limiter.Tier {
 	if t == nil || p.defaultTier == nil || len(p.defaultTier.Excluded()) == 0 || !IsCallLimits(t.Name()) || t.Ref() != t.Name() {
 		return t

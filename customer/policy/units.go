@@ -63,7 +63,8 @@ func (b *builder) integer(f field, lo, hi int64) int64 {
 	return n
 }
 
-// size reads a number of bytes, such as 10MiB. It returns 0 if f is absent or unlimited, and after it has reported a problem.
+// size reads a number of bytes, such as 10MiB. It returns 0 if f is absent or unlimited.
+// If f is invalid, it reports the problem and returns 0.
 func (b *builder) size(f field) int64 {
 	if f.Given() && wordIn(f) == unlimitedWord {
 		b.useNewer(unlimitedWord)

@@ -77,8 +77,8 @@ func (c validator) addedMeterProblems(at string, r *route.Rule) []problem {
 	return nil
 }
 
-// meterMistakes returns a mistake for each meter of r that the policy lacks, if the nodes may still know it.
-// Otherwise nobody can use r: see unusable.go.
+// meterMistakes warns about each meter of r that the gateway's policy lacks but the nodes may have.
+// If the nodes can't have the meter either, [Config.Unusable] reports the route instead.
 func (c advisor) meterMistakes(r *route.Rule) (all []Mistake) {
 	for _, name := range r.MeterNames() {
 		if _, ok := c.Policy.Meter(name); !ok && validator(c).mayHaveOtherMeters() {

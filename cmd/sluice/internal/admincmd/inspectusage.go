@@ -19,7 +19,7 @@ import (
 // hasSecondCount reports whether k is a key whose requests must also fit its organization's limits.
 func (k KeyJSON) hasSecondCount() bool { return k.MemberOf != "" && !k.OrganizationOnly }
 
-// unlimitedText says that a count of k has no limit.
+// unlimitedText returns what inspect prints for requests, runs or a meter that k has no limit for.
 func (k KeyJSON) unlimitedText() string {
 	switch {
 	case k.hasSecondCount():
