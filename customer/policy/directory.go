@@ -172,15 +172,19 @@ func combinationFix(tier *limiter.Tier, o *Override) string {
 			continue
 		}
 		all := replaceBySpan(allowance{windows: t.Windows(), kind: t.Kind()}, *own)
+		list := "windows"
+		if t.MeterName() != "" {
+			list = "windows for " + ShowMeter(t.MeterName())
+		}
 		for _, w := range all.windows {
 			calendar := map[time.Duration]string{day: "calendar_day", 30 * day: "calendar_month"}[w.Per]
 			if calendar != "" && !all.kind.IsSliding() {
-				return fmt.Sprintf("write {limit: %d, per: %s} in the key's list to replace the window of %s, or %s",
-					w.Limit, calendar, limiter.FormatPeriod(w.Per), otherwise)
+				return fmt.Sprintf("write {limit: %d, per: %s} in the key's %s to replace the window of %s, or %s",
+					w.Limit, calendar, list, limiter.FormatPeriod(w.Per), otherwise)
 			}
 		}
 	}
-	return "give the key fewer rate limits, or " + otherwise
+	return "give the key fewer rate limits or only sliding ones, or " + otherwise
 }
 
 // keyStatus reads the status of a key or an organization: Active if f is absent, Unknown after it has reported a problem.

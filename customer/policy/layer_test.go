@@ -93,14 +93,18 @@ func TestAKeyCanGainOrLoseWhatItsPlanSells(t *testing.T) {
 
 func TestWindowsThatCannotBeCombinedAreAnError(t *testing.T) {
 	for _, c := range []struct{ tier, key, fix string }{
-		{"[{limit: 9, per: 1d}]", "[{limit: 2, per: 1s, burst: 40}]", "write {limit: 9, per: calendar_day} in the key's list"},
-		{"[{limit: 2, per: 1s, burst: 4}]", "[{limit: 9, per: 30d}]", "write {limit: 9, per: calendar_month} in the key's list"},
+		{"[{limit: 9, per: 1d}]", "[{limit: 2, per: 1s, burst: 40}]", "write {limit: 9, per: calendar_day} in the key's windows"},
+		{"[{limit: 2, per: 1s, burst: 4}]", "[{limit: 9, per: 30d}]", "write {limit: 9, per: calendar_month} in the key's windows"},
 		{"[{limit: 8, per: 1d}, {limit: 9, per: 30d}]", "[{limit: 1, per: 1s}, {limit: 2}, {limit: 3, per: 1h}]", "give the key fewer rate limits"},
 	} {
 		for _, field := range []string{"windows: %s", "meters: {m: %s}"} {
 			_, err := Parse([]byte(withEntry(fmt.Sprintf(field, c.tier), fmt.Sprintf(field, c.key))))
 			if text := fmt.Sprint(err); !strings.HasPrefix(text, "line 2: keys[0]: its windows can't be combined") || !strings.Contains(text, c.fix) {
 				t.Errorf("%s over %s: %v", c.key, c.tier, err)
+			}
+			wantsMeter := strings.HasPrefix(field, "meters") && strings.HasPrefix(c.fix, "write")
+			if strings.Contains(fmt.Sprint(err), "windows for meter m ") != wantsMeter {
+				t.Errorf("%s names the wrong list: %v", field, err)
 			}
 		}
 	}

@@ -15,7 +15,8 @@ func tierWith(body string) string { return "tiers:\n  free: " + body + "\n" }
 // keysWith returns a file with that directory, from line 2 on.
 func keysWith(keys string) string { return oneTier + "keys:\n" + keys + "\n" }
 
-const zeroLimit = "must be at least 1: for no limit, write unlimited in the place of the whole list, or none for a meter that isn't sold"
+const zeroLimit = "must be at least 1: remove this window from a tier that has others. " +
+	"For no limit at all, write unlimited in the place of the whole list, or none for a meter that isn't sold"
 
 func TestProblems(t *testing.T) {
 	a, b := HashKey("a"), HashKey("b")

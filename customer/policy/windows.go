@@ -41,13 +41,14 @@ func (b *builder) window(f field) (limiter.Window, limiter.Kind) {
 	if !ok {
 		return w, limiter.Kind{}
 	}
+	const forNoLimit = "remove this window from a tier that has others. For no limit at all, write unlimited in the place of the whole list"
 	before := b.Count()
 	switch limit := m.Get("limit"); {
 	case !b.Require(limit):
 	case wordIn(limit) == unlimitedWord, wordIn(limit) == "-1":
-		b.Report(limit, "must be a number: for no limit, write unlimited in the place of the whole list")
+		b.Report(limit, "must be at least 1: "+forNoLimit)
 	case wordIn(limit) == noneWord, wordIn(limit) == "0":
-		b.Report(limit, "must be at least 1: for no limit, write unlimited in the place of the whole list, or none for a meter that isn't sold")
+		b.Report(limit, "must be at least 1: "+forNoLimit+", or none for a meter that isn't sold")
 	default:
 		w.Limit = uint32(b.integer(limit, 1, limiter.MaxLimit))
 	}
