@@ -83,11 +83,11 @@ trusted_proxies: []
 # To replace the whole response body, use `body` instead of `message`. You can set the
 # body's content type with `type`.
 
-# What happens to the upstream's error responses. With `replace`, the gateway replaces
-# error bodies that are not in Sluice's format, because they may contain secrets. With
-# `pass`, clients get the upstream's own status and body. A route can override this
-# setting with an `errors` field of its own.
-errors: replace
+# Clients get the upstream's own error responses, except for the bodies of 5xx responses,
+# which may contain secrets. That is:
+#     errors: replace_5xx
+# With `pass`, they get those bodies too. With `replace`, they get all errors in Sluice's
+# format, which is the default if this file has no `policy`.
 
 # A file with an API key that the upstream receives instead of the client's key:
 #     upstream_key_file: provider.key
@@ -129,7 +129,8 @@ sync_ceiling: 300s
 
 # Rules for particular paths. A request that matches no route needs a key, is open to
 # every tier, and counts as one request. Patterns use the syntax of Go's
-# net/http.ServeMux. If several patterns match, the most specific pattern wins.
+# net/http.ServeMux. If several patterns match, the most specific pattern wins, and
+# inherits the fields that it omits from the others.
 routes:
   # Each request holds one of the key's concurrency slots until its response ends.
   - {pattern: POST /excel/generate, run: true}

@@ -45,6 +45,7 @@ func (g *Gateway) OpenAccessLog(path string, stdout io.Writer) (closeLog func(),
 type accessEntry struct {
 	Time         string        `json:"time"`
 	RequestID    string        `json:"request_id"`
+	UpstreamID   string        `json:"upstream_request_id,omitempty"`
 	Customer     string        `json:"customer,omitempty"`
 	KeySHA256    string        `json:"key_sha256,omitempty"`
 	Address      string        `json:"address,omitempty"`
@@ -78,6 +79,9 @@ func (s *summary) accessLine() []byte {
 		Status: s.out.status, GRPCStatus: in.grpcStatusIn(s.out.conn.Header()), Error: s.out.errorCode, Aborted: s.aborted,
 		DurationMS: float64(time.Since(in.begun).Microseconds()) / 1000,
 		DeniedBy:   s.deniedBy(), WouldDenyBy: s.decision.wouldDenyBy,
+	}
+	if id := s.out.upstreamID; contract.ValidRequestID(id) && !in.rules.revealsKey(id, in.http, in.key) {
+		e.UpstreamID = id
 	}
 	s.describeCaller(&e)
 	if m.inspector != nil {

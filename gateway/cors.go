@@ -78,8 +78,8 @@ func (r *rules) preflightRoute(req *http.Request) *route.Rule {
 	switch {
 	case asked.ShowUsage:
 		return asked
-	case asked.KeepHost || asked.PassErrors || asked.ReplaceErrors:
-		return &route.Rule{KeepHost: asked.KeepHost, PassErrors: asked.PassErrors, ReplaceErrors: asked.ReplaceErrors}
+	case asked.Host != "" || asked.Errors != "":
+		return &route.Rule{Host: asked.Host, Errors: asked.Errors}
 	}
 	return route.Default
 }

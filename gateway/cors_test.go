@@ -168,7 +168,7 @@ func TestPreflightsReachTheHostOfTheirRoute(t *testing.T) {
 		r := newRig(t, setup{
 			config: func(c *config.Config) {
 				c.CORS.Origins = []string{"*"}
-				c.Routes = []route.Rule{{Pattern: "POST /site", KeepHost: true}}
+				c.Routes = []route.Rule{{Pattern: "/", Host: route.UpstreamHost}, {Pattern: "POST /site", Host: route.KeepHost}}
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Seen-Host", r.Host) },
 		})

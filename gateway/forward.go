@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -151,7 +152,7 @@ func (f *forwarding) rewrite(pr *httputil.ProxyRequest) {
 	if f.in.rules.UpstreamKey != "" {
 		f.in.rules.swapKey(pr.Out, &f.match.caller, f.match.rule.API)
 	}
-	if f.match.rule.KeepHost {
+	if cmp.Or(f.match.rule.Host, f.in.rules.defaultHost) == route.KeepHost {
 		pr.Out.Host = pr.In.Host
 	}
 	if id := f.bill.upstreamsLease(); id != "" {

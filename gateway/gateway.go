@@ -115,6 +115,7 @@ func (g *Gateway) Metrics() *metrics.Gateway { return g.metrics }
 
 // setRules makes r the rules for new requests.
 func (g *Gateway) setRules(r *rules) {
+	r.defaultHost = r.DefaultHost(g.upstream)
 	g.lookups.SetPolicy(r.Policy) // first, as a request with the new rules may need the cache
 	g.rules.Store(r)
 	g.setMemory(r.Memory)

@@ -6,6 +6,22 @@ import (
 	"strings"
 )
 
+// fixLocation corrects a redirect of the upstream that wouldn't lead back to the gateway. upstream is its URL.
+func fixLocation(res *http.Response, upstream *url.URL) {
+	if res.Header["Location"] == nil {
+		return
+	}
+	ownLocation(res.Header, upstream)
+	// With the client's Host, the upstream writes the right name. But it may still write its own scheme
+	// and path, which would take a client from TLS to plain HTTP.
+	sent := res.Request
+	if sent.Host != "" && (sent.Header.Get("X-Forwarded-Proto") != upstream.Scheme || strings.Trim(upstream.Path, "/") != "") {
+		public := *upstream
+		public.Host = sent.Host
+		ownLocation(res.Header, &public)
+	}
+}
+
 // ownLocation makes the header Location relative if it is a URL below upstream, whose address clients may not reach. An
 // upstream writes such URLs because the gateway calls it by that name. Other locations stay. h is the header of the upstream's
 // response. The path of upstream is cut off too: with http://api/v1, the location http://api/v1/x?a becomes /x?a.

@@ -122,7 +122,7 @@ func TestLockoutOnAModelRoute(t *testing.T) {
 	for name, body := range map[string]string{"short prompt": chat, "long prompt": strings.Replace(chat, "0123", strings.Repeat("x", 4<<20), 1)} {
 		runInBubble(t, name, func(t *testing.T) {
 			s := files(t, `tiers: {t: {windows: [{limit: 1, per: 1s}], meters: {tokens: [{limit: 9000000}], lockout: [{limit: 1, per: 30s}]}}}`,
-				"on_denial: {lockout: 1}\nroutes: [{pattern: /v1/, api: openai, usage: tokens}]")
+				"on_denial: {lockout: 1}\nroutes: [{pattern: /, api: openai, usage: tokens}]")
 			s.upstream = replying(200, `{"usage": {"total_tokens": 42}}`)
 			r := newRig(t, s)
 			r.post(t, chatPath, free, chat)

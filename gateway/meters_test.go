@@ -120,7 +120,7 @@ func TestTheFileOfTheUpstreamsKey(t *testing.T) {
 
 func TestTheFieldsOfMetersAndModels(t *testing.T) {
 	c, err := loadWithKey(t, "routes: [{pattern: /, api: openai, usage: tokens, meters: {search: 2}, cost: 0, errors: pass, host: keep}]", "k")
-	want := []route.Rule{{Pattern: "/", API: "openai", Usage: "tokens", Meters: map[string]uint32{"search": 2}, MetersOnly: true, PassErrors: true, KeepHost: true}}
+	want := []route.Rule{{Pattern: "/", API: "openai", Usage: "tokens", Meters: map[string]uint32{"search": 2}, MetersOnly: true, Errors: route.PassErrors, Host: route.KeepHost}}
 	if err != nil || !reflect.DeepEqual(c.Routes, want) {
 		t.Fatalf("%+v, %v", c.Routes, err)
 	}

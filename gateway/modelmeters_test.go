@@ -22,7 +22,7 @@ models:
   big: {input: 2, output: 3, meters: {requests: big-requests, tokens: big-tokens}}
   small: {input: 1, output: 1}
   free: {input: 0, output: 0, meters: {requests: free-requests}}
-routes: [{pattern: /v1/, api: openai, usage: credits, plain_usage: plain}]`)
+routes: [{pattern: /, api: openai, usage: credits, plain_usage: plain}]`)
 	s.upstream = replying(200, `{"usage": {"prompt_tokens": 10, "completion_tokens": 30}}`)
 	return s
 }

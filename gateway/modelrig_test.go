@@ -58,7 +58,7 @@ keys:
 			{Pattern: "/v1/models", API: modelapi.OpenAI},
 			{Pattern: "/v1/", API: modelapi.OpenAI, Usage: "tokens"},
 			{Pattern: "/search", Meters: map[string]uint32{"search": 1}, MetersOnly: true},
-			{Pattern: "/own", PassErrors: true, KeepHost: true},
+			{Pattern: "/own", Errors: route.PassErrors, Host: route.KeepHost},
 			{Pattern: "/public", Public: true},
 		}
 		if change != nil {

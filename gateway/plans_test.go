@@ -41,6 +41,7 @@ routes:
   - {pattern: /run, run: true, also: [{tier: open, by: [customer]}]}
   - {pattern: /tenant, run: true, also: [{tier: tenant, by: [customer]}]}
   - {pattern: POST /v1/chat/completions, api: openai, usage: tokens}
+  - {pattern: /}
 `
 
 func plainRig(t *testing.T, s setup) *rig {

@@ -32,6 +32,7 @@ routes:
   - {pattern: /v1/messages, api: anthropic, usage: credits}
   - {pattern: /capped, api: openai, usage: credits, max_answer_reservation: 10}
   - {pattern: /search, meters: {search: 1}, cost: 0}
+  - {pattern: /}
   - {pattern: /costly, cost: 5, cost_header: X-Cost}
   - {pattern: GET /v1/usage, show: usage}
   - {pattern: /health, public: true, unlimited: true}

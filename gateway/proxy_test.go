@@ -121,7 +121,7 @@ func TestUpstreamResponse(t *testing.T) {
 			case "/304":
 				w.WriteHeader(http.StatusNotModified)
 			case "/302":
-				http.Redirect(w, r, "http://"+r.Host+"/elsewhere", http.StatusFound)
+				http.Redirect(w, r, fmt.Sprintf("http://%s/elsewhere", r.Context().Value(http.LocalAddrContextKey)), http.StatusFound)
 			case "/201":
 				w.WriteHeader(http.StatusCreated)
 				io.WriteString(w, text)

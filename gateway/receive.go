@@ -24,11 +24,14 @@ func (f *forwarding) receive(res *http.Response) error {
 		f.out.conn.upload.declined = res.Close
 	}
 	f.in.gateway.metrics.Answered(time.Since(f.begun))
-	removeOwnHeaders(res.Header)
 	f.progress()
 	f.bill.readCost(res.Header, f.match.rule.CostHeader)
 	f.hideAccount(res.Header)
-	ownLocation(res.Header, f.in.gateway.upstream)
+	if !f.replacesErrors() {
+		f.out.useUpstreamID(res.Header.Get(contract.HeaderRequestID))
+	}
+	removeOwnHeaders(res.Header)
+	fixLocation(res, f.in.gateway.upstream)
 	f.filterTrailer(res.Trailer)
 	f.noteGRPCStatus(res.Header)
 	// A lease that only charge needs is settled at once, so that a stream or WebSocket doesn't keep a

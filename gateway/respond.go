@@ -20,6 +20,7 @@ type responder struct {
 	writer  *reply.Writer // wraps conn; responses are written to it. It is nil until begin
 	ceiling ceiling       // started when the request is forwarded
 
+	upstreamID   string        // the upstream's own X-Request-Id, if the client gets it in place of the gateway's
 	status       int           // of the response; 0: there is none yet
 	errorCode    contract.Code // of the gateway's own error; "": none
 	awaitsLookup bool          // that error tells the client to retry, because its key has not been looked up
@@ -39,6 +40,16 @@ func (out *responder) begin(verdict *admit.Verdict, asked bool) {
 	out.writer.KeepHeaders(limits.Set(h, now))
 	if asked {
 		conn.limits = limitHeaders(m.api, limits, verdict.Decision, now)
+	}
+}
+
+// useUpstreamID gives the client the upstream's request ID, if that has sent one of its own. Customers
+// quote it to support, who look for it in the API's log.
+func (out *responder) useUpstreamID(id string) {
+	if id != "" && id != out.in.id {
+		out.upstreamID = id
+		out.conn.Header().Set(contract.HeaderRequestID, id)
+		out.writer.KeepHeaders(nil)
 	}
 }
 

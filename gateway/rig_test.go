@@ -124,6 +124,7 @@ func newRig(t testing.TB, s setup) *rig {
 	cfg := config.Default()
 	cfg.Policy = testPolicy(t, "")
 	cfg.Anonymous.Tier = "anonymous"
+	cfg.Errors = route.ReplaceErrors
 	cfg.Routes = []route.Rule{
 		{Pattern: "POST /run", Run: true},
 		{Pattern: "POST /templates", Tiers: []string{"pro", "enterprise"}},

@@ -30,6 +30,7 @@ type rules struct {
 	known      *admit.LastKnown  // the last numbers of each key, for responses without a decision
 
 	keyHeaders          string // that may have a key, as a list for Vary
+	defaultHost         route.Host
 	hasCustomers        bool
 	nodesCountAddresses bool
 }

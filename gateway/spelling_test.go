@@ -18,7 +18,7 @@ func TestRespelledPathsKeepTheirRulesAndTheirSpelling(t *testing.T) {
 		{Pattern: "GET /reports/{id}", Cost: 2},
 		{Pattern: "GET /health", Public: true, Unlimited: true},
 	}
-	for _, routes := range [][]route.Rule{routes, append(routes, route.Rule{Pattern: "/", KeepHost: true})} {
+	for _, routes := range [][]route.Rule{routes, append(routes, route.Rule{Pattern: "/", Host: route.KeepHost})} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, setup{
 				config:   func(c *config.Config) { c.Routes = routes },

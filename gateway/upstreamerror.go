@@ -13,6 +13,7 @@ import (
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/internal/decompress"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -29,8 +30,8 @@ func fits(code contract.Code, status int) bool {
 }
 
 // checkError changes res, a response of the upstream with a status from 400 on, in place. If mayPass refuses it, checkError
-// replaces it by the gateway's own error for that status, and notes its code. It adds the headers that the contract promises
-// with the status, such as Retry-After, except to an error that passes on a route with PassErrors or API. It returns an error
+// replaces its body with the gateway's own for that status, and notes its code. With errors: replace, it also adds the headers
+// that the contract promises with the status, such as Retry-After, except to a model provider's error. It returns an error
 // only if the body cannot be read for another reason than a reset.
 func (f *forwarding) checkError(res *http.Response) error {
 	if res.StatusCode == http.StatusUnauthorized && f.in.rules.UpstreamKey != "" && f.match.caller.IsCustomer() {
@@ -43,7 +44,7 @@ func (f *forwarding) checkError(res *http.Response) error {
 		// off, but the status still tells the client what is wrong.
 		own, err = false, nil
 	}
-	if err != nil || own && (f.in.rules.PassesErrors(f.match.rule) || f.match.api != nil) {
+	if err != nil || own && f.match.api != nil {
 		return err
 	}
 	if !own {
@@ -54,6 +55,18 @@ func (f *forwarding) checkError(res *http.Response) error {
 		f.out.errorCode = contract.ForStatus(res.StatusCode)
 		f.replace(res, upstreamError(f.out.errorCode))
 	}
+	if f.replacesErrors() {
+		f.addPromisedHeaders(res)
+	}
+	return nil
+}
+
+// replacesErrors reports whether the upstream's responses must keep the contract.
+func (f *forwarding) replacesErrors() bool {
+	return f.in.rules.ErrorsOn(f.match.rule) == route.ReplaceErrors
+}
+
+func (f *forwarding) addPromisedHeaders(res *http.Response) {
 	if res.StatusCode == http.StatusUnauthorized {
 		f.in.rules.KeyFrom.SetChallenge(res.Header)
 	}
@@ -61,7 +74,6 @@ func (f *forwarding) checkError(res *http.Response) error {
 	if limited && res.Header.Get(contract.HeaderRetryAfter) == "" {
 		contract.SetRetryAfter(res.Header, unavailableWait(f.match.api))
 	}
-	return nil
 }
 
 // upstreamError returns what replaces an error of the upstream.
@@ -81,14 +93,15 @@ func unavailableWait(api *foreignAPI) time.Duration {
 }
 
 // mayPass reports whether the error res has the form of the route's API, or else the contract's with a code that fits the
-// status. With PassErrors any form will do. It must not have the upstream's key. mayPass reads the beginning of the body,
+// status. The setting errors may allow any form. It must not have the upstream's key. mayPass reads the beginning of the body,
 // which can be read again afterwards. A response to HEAD has no body, so only its status counts. A body that cannot be
-// decoded, or is longer than config.MaxErrorBody, passes only with PassErrors and without an upstream's key. The error is that of
-// reading the body.
+// decoded, or is longer than config.MaxErrorBody, passes only if any form does and there is no upstream's key. The error is
+// that of reading the body.
 func (f *forwarding) mayPass(res *http.Response) (bool, error) {
-	anyFormat := f.in.rules.PassesErrors(f.match.rule)
+	setting := f.in.rules.ErrorsOn(f.match.rule)
+	anyFormat := setting == route.PassErrors || setting == route.Replace5xx && res.StatusCode < 500
 	if res.Request.Method == http.MethodHead {
-		return anyFormat || fits(contract.ForStatus(res.StatusCode), res.StatusCode), nil
+		return setting != route.ReplaceErrors || fits(contract.ForStatus(res.StatusCode), res.StatusCode), nil
 	}
 	raw, err := io.ReadAll(io.LimitReader(res.Body, config.MaxErrorBody+1))
 	if err != nil {
@@ -113,13 +126,13 @@ func (f *forwarding) mayPass(res *http.Response) (bool, error) {
 
 // replace turns res into the gateway's response for e. Headers that do not describe the body stay, such as Retry-After and
 // those of CORS. If the upstream has set none of CORS, the pages that the configuration lists may read the response, but no
-// others: even the status may be private. It closes the old body and drops the trailer. The status becomes that of e, except
-// on a route with API and for 412, 416 and 417.
+// others: even the status may be private. It closes the old body and drops the trailer. With errors: replace, the status
+// becomes that of e, except on a route with API and for 412, 416 and 417.
 func (f *forwarding) replace(res *http.Response, e contract.Error) {
 	w := replacement{header: res.Header}
 	size := res.Header["Content-Range"] // of a 416: how long the whole is
 	f.out.writeError(&w, e, res.StatusCode)
-	if keepsStatus(res.StatusCode) {
+	if keepsStatus(res.StatusCode) || !f.replacesErrors() {
 		w.status = res.StatusCode
 		if size != nil && w.status == http.StatusRequestedRangeNotSatisfiable {
 			w.header["Content-Range"] = size

@@ -69,7 +69,8 @@ func TestRequestsGoThroughTheProxy(t *testing.T) {
 			})
 			startOver(upstream, c.protocol)
 			r := newRig(t, setup{network: network, at: upstream.URL, config: func(c *config.Config) {
-				c.UpstreamProxy, c.Routes = "http://"+proxyUser+proxy, []route.Rule{{Pattern: "/keep", KeepHost: true}}
+				c.UpstreamProxy = "http://" + proxyUser + proxy
+				c.Routes = []route.Rule{{Pattern: "/", Host: route.UpstreamHost}, {Pattern: "/keep", Host: route.KeepHost}}
 			}})
 			if c.protocol != "http" {
 				r.gateway.TrustUpstream(upstream.Certificate())

@@ -66,9 +66,9 @@ type Config struct {
 	CORS CORS
 	// Refusals replace the contract's texts for errors, by the contract's codes.
 	Refusals map[contract.Code]Refusal
-	// PassErrors forwards the upstream's errors in any format, except on routes with ReplaceErrors.
-	// It also applies to requests that match no route.
-	PassErrors bool
+	// Errors says what clients get of the upstream's errors, unless their route has a setting of its
+	// own. For the default, see [Config.ErrorsOn].
+	Errors route.Errors
 	// SyncCeiling is how long a request may take at the upstream, until the last byte of its response: 10 ms to 24 h.
 	SyncCeiling time.Duration
 	// Memory limits the memory that clients can hold.
@@ -126,11 +126,6 @@ func (c *Config) ClientOptions() []client.Option {
 
 // ProxyName returns UpstreamProxy without its user and password, or "" if there is none.
 func (c *Config) ProxyName() string { return upstream.ProxyName(c.UpstreamProxy) }
-
-// PassesErrors reports whether the upstream's errors are forwarded in any format on the route r.
-func (c *Config) PassesErrors(r *route.Rule) bool {
-	return r.PassErrors || c.PassErrors && !r.ReplaceErrors
-}
 
 // defaultKeyPrefix is what API keys begin with, unless the configuration says otherwise.
 const defaultKeyPrefix = "sk_live_"

@@ -3,6 +3,7 @@
 //
 //	config.go           [Config] and its defaults
 //	file.go             [File], which reads the files and notices when they change
+//	inherit.go          which fields a route takes from the routes that cover it
 //	load.go, decode.go  the fields of the YAML file
 //	mistake.go          warnings about settings that are valid but probably wrong
 //	reload.go           which settings a reload can change

@@ -34,7 +34,7 @@ func (d *decoder) parseConfig(data []byte, open namedFiles) (Config, []problem) 
 	}
 	check := validator{&c}
 	if len(d.Problems) == 0 {
-		for _, p := range append(check.problems(), check.customerProblems(open.hadUpstreamKey)...) {
+		for _, p := range slices.Concat(check.problems(), check.customerProblems(open.hadUpstreamKey), check.unlistedPathProblems()) {
 			d.Report(field{Line: d.line(p.Field), Path: p.Field}, "%s", p.Text)
 		}
 	}
@@ -107,16 +107,13 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	c.Charge = d.charge(m.Get("charge"))
 	d.cors(m.Get("cors"), &c.CORS)
 	d.refusals(m.Get("refusals"), c)
-	c.PassErrors = d.choice(m.Get("errors"), "replace", "pass")
+	c.Errors = d.errors(m.Get("errors"))
 	proxies, _ := d.Items(m.Get("trusted_proxies"))
 	for _, f := range proxies {
 		c.TrustedProxies = append(c.TrustedProxies, d.network(f))
 	}
 	c.Models = d.models(m.Get("models"))
-	routes, _ := d.Items(m.Get("routes"))
-	for _, f := range routes {
-		c.Routes = append(c.Routes, d.route(f))
-	}
+	c.Routes = routeDecoder{d}.routes(m.Get("routes"))
 }
 
 // allowance returns the rates in the mapping f, with defaults for those that it lacks, or nil if f is absent.

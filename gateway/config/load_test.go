@@ -148,7 +148,7 @@ func TestLoadConfigRefuses(t *testing.T) {
 		{"unknown field", "fail: open\nlimitr: x", "line 2: limitr: unknown field"},
 		{"unknown field of a route", "routes:\n- pattern: /\n  runs: true", "line 3: routes[0].runs: unknown field"},
 		{"unknown field of anonymous", "anonymous:\n  limit: 5", "line 2: anonymous.limit: unknown field"},
-		{"errors", "errors: keep", `line 1: errors: must be pass or replace, is "keep"`},
+		{"errors", "errors: keep", `line 1: errors: must be pass, replace_5xx or replace, is "keep"`},
 		{"given twice", "fail: open\ntimeout: 1s\nfail: closed", "line 3: fail: is given twice, first on line 1"},
 		{"alias", "limiter: &a h:1\nfail: *a", `line 2: fail: must be open or closed, is "h:1"`},
 		{"list at the top", "- fail", "line 1: must be a mapping, is a list"},

@@ -5,7 +5,11 @@ import (
 	"net/http"
 	"strings"
 
+	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/gateway/route"
+	"github.com/overten/sluice/gateway/route/pathmatch"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter"
@@ -13,9 +17,41 @@ import (
 
 // This file reads and validates the fields of a route. Package route says what they mean.
 
+// A routeDecoder reads the field routes.
+type routeDecoder struct{ *decoder }
+
+// routes returns the routes in the list f, with the fields that they inherit.
+func (d routeDecoder) routes(f field) []route.Rule {
+	items, _ := d.Items(f)
+	before := d.Count()
+	var written []writtenRoute
+	for _, item := range items {
+		written = append(written, d.route(item))
+	}
+	var routes []route.Rule
+	for _, w := range written {
+		routes = append(routes, w.Rule)
+	}
+	if d.Count() > before || len(routes) > maxRoutes { // the file is rejected
+		return routes
+	}
+	for i, parents := range pathmatch.Covering(route.Patterns(routes)) {
+		routes[i] = d.inherit(written, i, parents)
+	}
+	return routes
+}
+
+// A writtenRoute is a route as the file has it, without inherited fields.
+type writtenRoute struct {
+	route.Rule
+	fields yamlfile.Mapping
+}
+
+func (w *writtenRoute) names(field string) bool { return w.fields.Get(field).Given() }
+
 // route returns the route that the mapping f describes. It reports wrong fields, and a missing pattern, as problems of d; the
 // route must not be used then. It checks neither the pattern's syntax nor whether the fields fit together.
-func (d *decoder) route(f field) route.Rule {
+func (d routeDecoder) route(f field) writtenRoute {
 	var r route.Rule
 	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "also",
 		"api", "usage", "plain_usage", "max_answer_reservation", "show", "errors", "host")
@@ -25,26 +61,40 @@ func (d *decoder) route(f field) route.Rule {
 	d.text(m.Get("pattern"), &r.Pattern)
 	r.Run, r.Public, r.Unlimited = d.Bool(m.Get("run")), d.Bool(m.Get("public")), d.Bool(m.Get("unlimited"))
 	r.Meters = d.meters(m.Get("meters"))
-	r.Also = alsoDecoder{d, r.Pattern}.entries(m.Get("also"))
-	d.text(m.Get("api"), (*string)(&r.API))
-	d.text(m.Get("usage"), &r.Usage)
-	d.text(m.Get("plain_usage"), &r.PlainUsage)
+	r.Also = alsoDecoder{d.decoder, r.Pattern}.entries(m.Get("also"))
+	r.API = modelapi.API(d.nameOrNone(m.Get("api")))
+	r.Usage, r.PlainUsage = d.nameOrNone(m.Get("usage")), d.nameOrNone(m.Get("plain_usage"))
 	d.number(m.Get("max_answer_reservation"), int64(limiter.MaxCost), &r.MaxAnswerReservation)
 	var show string
 	if f := m.Get("show"); d.text(f, &show) && show != "usage" {
 		d.Report(f, "must be usage, is %q", show)
 	}
 	r.ShowUsage = show != ""
-	r.PassErrors, r.KeepHost = d.choice(m.Get("errors"), "replace", "pass"), d.choice(m.Get("host"), "upstream", "keep")
-	r.ReplaceErrors = m.Get("errors").Given() && !r.PassErrors
-	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" && len(r.MeterNames()) > 0 {
+	r.Errors, r.Host = d.errors(m.Get("errors")), d.host(m.Get("host"))
+	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" {
 		r.MetersOnly = true
 	} else {
 		d.number(cost, int64(limiter.MaxCost), &r.Cost)
 	}
-	d.text(m.Get("cost_header"), &r.CostHeader)
-	r.Tiers = d.texts(m.Get("tiers"), "must list at least one tier: omit the field to allow all tiers")
-	return r
+	r.CostHeader = d.nameOrNone(m.Get("cost_header"))
+	r.Tiers = d.routeTiers(m.Get("tiers"))
+	return writtenRoute{r, m}
+}
+
+// nameOrNone returns the text in f, or "" if f is absent or the word none.
+func (d routeDecoder) nameOrNone(f field) (name string) {
+	if d.text(f, &name); name == "none" {
+		return ""
+	}
+	return name
+}
+
+// routeTiers returns the tiers in the list f, or nil if f is absent or the word any.
+func (d routeDecoder) routeTiers(f field) []string {
+	if !f.Given() || f.Value.Value == "any" || !d.Is(f, yaml.SequenceNode, "a list such as [pro], or any") {
+		return nil
+	}
+	return d.texts(f, "must list at least one tier: to allow all tiers, write tiers: any")
 }
 
 // routeProblems returns the problems of c.Routes, also of their patterns and meters, or nil. They have no Line, and may quote an
@@ -95,7 +145,7 @@ func (c validator) routeProblems() []problem {
 		found = append(found, c.tierProblems(at+".tiers", "route", r.Tiers)...)
 	}
 	_, bad := route.NewTable(c.Routes)
-	return append(found, within("routes", bad)...)
+	return append(c.explainInherited(found), within("routes", bad)...)
 }
 
 // showProblems returns the problems of a route with ShowUsage. at is its path in the file.
@@ -106,7 +156,8 @@ func showProblems(at string, r *route.Rule) []problem {
 		return []problem{{Field: at + ".pattern", Text: "must start with GET on a route with show, such as GET /v1/usage"}}
 	case r.Public:
 		return []problem{{Field: at + ".public", Text: "a route with show cannot be public, because it shows the usage of an API key: remove public"}}
-	case r.Run || r.Unlimited || r.Cost > 0 || r.CostHeader != "" || len(r.MeterNames()) > 0 || len(r.Also) > 0 || r.PassErrors || r.KeepHost:
+	case r.Run || r.Unlimited || r.Cost > 0 || r.CostHeader != "" || len(r.MeterNames()) > 0 || len(r.Also) > 0 || r.Errors == route.PassErrors ||
+		r.Host == route.KeepHost:
 		return []problem{{Field: at + ".show", Text: "the gateway serves this route itself and does not count it: " +
 			"remove all fields except pattern, api and tiers"}}
 	}

@@ -32,7 +32,7 @@ func (c *Config) unusable() []problem {
 		for i := range c.Routes {
 			found = append(found, a.routeObstacles(yamlfile.Index("routes", i), &c.Routes[i])...)
 		}
-		found = append(found, a.modelObstacles()...)
+		found = append(c.explainInherited(found), a.modelObstacles()...)
 	}
 	validator{c}.redact(found)
 	return found

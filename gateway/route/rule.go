@@ -12,7 +12,7 @@ import (
 
 // A Rule is one route of the gateway: a pattern, and what applies to the requests that match it.
 //
-// A new field must also be read in config/route.go, and combined in strictest.go.
+// A new field must also be read in config/route.go, inherited in config/inherit.go, and combined in strictest.go.
 type Rule struct {
 	// Pattern is a pattern of net/http.ServeMux without a host: an optional method and a path, such as
 	// "POST /excel/generate" or "/files/{id}". If several routes match a request, the most specific one applies.
@@ -49,14 +49,46 @@ type Rule struct {
 	// ShowUsage: the gateway itself answers, with the usage of the key and its organization. The
 	// pattern's method must be GET, and only API and Tiers may be set too.
 	ShowUsage bool
-	// PassErrors and ReplaceErrors override the gateway's setting errors for this route. Set at most one.
-	PassErrors, ReplaceErrors bool
-	// KeepHost: the upstream gets the client's header Host.
-	KeepHost bool
+	// Errors overrides the gateway's setting for this route, unless it is empty.
+	Errors Errors
+	// Host is the header Host that the upstream gets. If it is empty, the gateway chooses.
+	Host Host
+
+	// Inherited has the pattern of the route from which a field has its value, by the field's name in
+	// the file. It only explains the fields above, which have those values already.
+	Inherited map[string]string
 }
+
+// Errors says what clients get of the upstream's error responses.
+type Errors string
+
+// The values of Errors, as the file has them.
+const (
+	PassErrors    Errors = "pass"        // the status and the body
+	Replace5xx    Errors = "replace_5xx" // the status, and the body of a 4xx response
+	ReplaceErrors Errors = "replace"     // the contract's nearest status and its body
+)
+
+// Host says which header Host the upstream gets.
+type Host string
+
+// The values of Host, as the file has them.
+const (
+	KeepHost     Host = "keep"     // the client's
+	UpstreamHost Host = "upstream" // that of the upstream's URL
+)
 
 // Default is the rule for requests that no pattern matches.
 var Default = &Rule{}
+
+// Patterns returns the pattern of each route.
+func Patterns(routes []Rule) []string {
+	patterns := make([]string, len(routes))
+	for i := range routes {
+		patterns[i] = routes[i].Pattern
+	}
+	return patterns
+}
 
 // IsFor reports whether keys of tier t may use the route.
 func (r *Rule) IsFor(t *limiter.Tier) bool {

@@ -8,7 +8,7 @@ import (
 
 // strictest returns a route that has the rules of both a and b, for a request that an upstream may
 // take for either. It returns false if no route can have both. The settings that limit nothing,
-// such as KeepHost, are those of a.
+// such as Host, are those of a.
 func strictest(a, b *Rule) (*Rule, bool) {
 	both := *a
 	both.ShowUsage = false

@@ -10,7 +10,7 @@ limiter: [127.0.0.1:7070, 127.0.0.2:7070, 127.0.0.3:7070] # the --grpc addresses
 
 trusted_proxies: [127.0.0.1/32] # your proxy, and any load balancer in front of it
 key_prefixes: []                # API keys can begin with anything
-errors: pass                    # clients get your API's own error bodies
+errors: pass                    # clients get your API's own 5xx bodies too
 cors: {origins: ["*"]}          # forward CORS preflights, so that your API can answer them
 sync_ceiling: 24h               # the longest that a response, such as an event stream, can last
 
@@ -20,6 +20,7 @@ timeout: 1s
 fail: closed
 allowance: {per_key: 10, total: 1000}
 
-# "host: keep" sends your API the client's Host header. Repeat it in each route that you add.
+# "host: keep" sends your API the client's Host header, even if --upstream is a name.
+# The routes that you add inherit it.
 routes:
   - {pattern: /, host: keep}

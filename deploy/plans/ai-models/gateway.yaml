@@ -5,4 +5,4 @@ models:
   lumen-large: {input: 10, output: 10, meters: {requests: large-requests, tokens: large-tokens}}
   lumen-small*: {input: 1, output: 1, meters: {requests: small-requests, tokens: small-tokens}}
 routes:
-  - {pattern: /v1/, api: openai, usage: credits}
+  - {pattern: /, api: openai, usage: credits}

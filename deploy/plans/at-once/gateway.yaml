@@ -3,5 +3,5 @@ policy: policy.yaml
 key_from: [{basic: password}]
 key_prefixes: [pw_]
 routes:
-  - {pattern: GET /, run: true}
   - {pattern: /, run: true, also: [{tier: writes, by: [customer]}]}
+  - {pattern: GET /, also: []} # a read is a run too, but needs no slot for writes

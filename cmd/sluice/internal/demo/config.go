@@ -46,6 +46,7 @@ func GatewayConfig() (config.Config, error) {
 	c := config.Default()
 	c.Policy = p
 	c.Anonymous = config.Anonymous{Tier: "anonymous"}
+	c.Errors = route.ReplaceErrors
 	c.Routes = []route.Rule{
 		{Pattern: "GET /{$}", Public: true},
 		{Pattern: "POST /excel/generate", Run: true},

@@ -41,6 +41,7 @@ const accessLogHelp = `Each line of the --access-log has those of the following 
 
   time                when the request began, in UTC
   request_id          the X-Request-Id, which clients can choose, so it may not be unique
+  upstream_request_id the upstream's own X-Request-Id, which the client got instead
   customer            the key's name
   organization        the ID of the key's organization
   key_sha256          the key's hash, as in the policy and in sluice inspect --hash

@@ -44,7 +44,7 @@ default_tier: free
 		{listed, "meters: {search: 1}, public: true", "keys of pro, but no request without a key", ""},
 		{listed, "meters: {exports: 1}, public: true", "exports=1 requests without a key", ""},
 		{listed, "meters: {exports: 1}", nobody, "line 2: routes[0]: nobody can use this route, because the tier free has none for the meter exports, and the tier pro"},
-		{listed, "api: openai, usage: exports", nobody, "has none for the meter exports"},
+		{listed, "api: openai, usage: exports}, {pattern: /", "/a 1, plus the response's usage on exports nobody", "has none for the meter exports"},
 		{listed, "meters: {search: 1}, tiers: [free]", nobody, "none for the meter search: give that meter windows or unlimited"},
 		{listed, "meters: {search: 6}", nobody, "the tier pro allows 5 search where one request takes 6"},
 		{listed, "meters: {export: 1}", nobody, `routes[0]: the policy has no meter "export": add it to the meters of a tier, or use`},
@@ -87,8 +87,9 @@ default_tier: app
 `
 	for routes, want := range map[string][]string{
 		"": {"(tier item)", "(meter hourly, tiers app)", "run: true to the routes that it is for (tiers app)"},
-		"{pattern: /, run: true, meters: {hourly: 1}}, {pattern: /a, also: [{tier: item, by: []}]}": {"(meter hourly, tiers item)"},
-		"{pattern: /, run: true, meters: {hourly: 1}, also: [{tier: item, by: []}]}":                nil,
+		"{pattern: /, run: true, meters: {hourly: 1}}, {pattern: /a, meters: {}, also: [{tier: item, by: []}]}": {"(meter hourly, tiers item)"},
+		"{pattern: /, run: true, meters: {hourly: 1}}, {pattern: /a, also: [{tier: item, by: []}]}":             nil,
+		"{pattern: /, run: true, meters: {hourly: 1}, also: [{tier: item, by: []}]}":                            nil,
 	} {
 		code, out, stderr := checkFiles(t, policy, "routes: ["+routes+"]")
 		if code != 0 || strings.Count(out, "warning: ") != len(want) {

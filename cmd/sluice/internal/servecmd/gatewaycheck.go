@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/route"
+	"github.com/overten/sluice/gateway/route/pathmatch"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -24,8 +24,8 @@ func newGatewayCheck() *cobra.Command {
 		Use:   "check FILE",
 		Short: "Validate a gateway's configuration and show its routes",
 		Long: `Check validates a gateway's configuration file and the policy that the file refers to. It shows what
-each route costs and which plans can use the route. It warns about each limit in the policy that no
-route uses. It doesn't call a node or your application.
+each route costs, which plans can use it, and which fields it inherits from other routes. It warns
+about each limit in the policy that no route uses. It doesn't call a node or your application.
 
 If the configuration is invalid, check lists each problem with its line number and exits with 2.
 A file that is empty or has only comments is invalid. Check also fails if it can't read the token
@@ -54,22 +54,10 @@ its meter. A gateway still starts with such a file, and logs a warning.`,
 	}
 }
 
-// everyPath matches the patterns that match all requests.
-var everyPath = regexp.MustCompile(`^/(\{[^/]+\.\.\.\})?$`)
-
 // printGatewayConfig writes a table of the routes of c to w, and below it its settings for the upstream, its probable
 // mistakes and its policy's fingerprint. c.Policy must not be nil. An error comes from writing to w: the mistakes are only warnings.
 func printGatewayConfig(w io.Writer, c *config.Config) error {
-	rows := [][]string{{"route", "cost", "allowed for"}}
-	routes := c.Routes
-	if !slices.ContainsFunc(routes, func(r route.Rule) bool { return everyPath.MatchString(r.Pattern) }) {
-		routes = append(slices.Clip(routes), route.Rule{Pattern: "all others"})
-	}
-	for i, access := range c.Access(routes) {
-		r := &routes[i]
-		rows = append(rows, []string{r.Pattern, costText(c, r), callersText(r, &access)})
-	}
-	_, err := fmt.Fprintln(w, cli.Table("", rows))
+	_, err := fmt.Fprintln(w, routeTable(c))
 	if len(c.Models) > 0 {
 		fmt.Fprintln(w, priceTable(c.Models))
 	}
@@ -77,9 +65,7 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 		fmt.Fprintln(w, alsoTable(c.Routes))
 	}
 	printKeyRules(w, c)
-	if text := passedErrorsText(c); text != "" {
-		fmt.Fprintln(w, text)
-	}
+	printErrorRules(w, c)
 	if c.UpstreamKey != "" {
 		fmt.Fprintln(w, "only customers get the upstream's API key: a key that is neither listed nor found by a lookup gets 401, except on public routes")
 	}
@@ -97,6 +83,25 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 	}
 	_, failed := fmt.Fprintf(w, "fingerprint of the policy %s\n", c.Policy.Fingerprint())
 	return errors.Join(err, failed)
+}
+
+// routeTable lists the routes. It has a column for inherited fields only if there are any.
+func routeTable(c *config.Config) string {
+	routes := c.Routes
+	if !slices.ContainsFunc(route.Patterns(routes), pathmatch.MatchesAll) {
+		routes = append(slices.Clip(routes), route.Rule{Pattern: "all others"})
+	}
+	rows := [][]string{{"route", "cost", "allowed for", "inherits"}}
+	for i, access := range c.Access(routes) {
+		r := &routes[i]
+		rows = append(rows, []string{r.Pattern, costText(c, r), callersText(r, &access), cmp.Or(config.Inheritance(r), "nothing")})
+	}
+	if !slices.ContainsFunc(routes, func(r route.Rule) bool { return len(r.Inherited) > 0 }) {
+		for i := range rows {
+			rows[i] = rows[i][:len(rows[i])-1]
+		}
+	}
+	return cli.Table("", rows)
 }
 
 // costText says what a request on the route takes from its limits.
@@ -192,24 +197,26 @@ func joinTexts[T fmt.Stringer](list []T) string {
 	return strings.Join(texts, ", ")
 }
 
-// passedErrorsText says where errors: pass applies. It returns "" if that is nowhere.
-func passedErrorsText(c *config.Config) string {
-	var exceptions []string
+// errorTexts say what clients get with each value of errors.
+var errorTexts = map[route.Errors]string{
+	route.PassErrors:    "are forwarded in any format",
+	route.Replace5xx:    "are forwarded, but the bodies of 5xx responses are replaced",
+	route.ReplaceErrors: "are replaced unless they have Sluice's format",
+}
+
+// printErrorRules writes what happens to the upstream's errors, and then a line for each other setting
+// that some routes have.
+func printErrorRules(w io.Writer, c *config.Config) {
+	usual, exceptions := c.ErrorsOn(route.Default), map[route.Errors][]string{}
 	for _, r := range c.Routes {
-		if c.PassesErrors(&r) != c.PassErrors {
-			exceptions = append(exceptions, r.Pattern)
+		if setting := c.ErrorsOn(&r); setting != usual {
+			exceptions[setting] = append(exceptions[setting], r.Pattern)
 		}
 	}
-	const text = "the upstream's errors are forwarded in any format"
-	switch list := strings.Join(exceptions, ", "); {
-	case c.PassErrors && list != "":
-		return text + ", except on " + list
-	case c.PassErrors:
-		return text
-	case list != "":
-		return text + " on " + list
+	fmt.Fprintln(w, "the upstream's errors", errorTexts[usual])
+	for _, setting := range slices.Sorted(maps.Keys(exceptions)) {
+		fmt.Fprintf(w, "on %s, they %s\n", strings.Join(exceptions[setting], ", "), errorTexts[setting])
 	}
-	return ""
 }
 
 func priceTable(models []config.Model) string {

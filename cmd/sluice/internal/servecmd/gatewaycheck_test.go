@@ -31,6 +31,7 @@ tiers:
   - {pattern: POST /search, cost: 20}
   - {pattern: POST /chat, run: true, cost: 5, cost_header: X-Cost}
   - {pattern: /v1/, meters: {search: 2}, api: openai, usage: tokens}
+  - {pattern: /}
 `
 	if code, out, _ := check(routes); code != 0 || strings.Contains(out, "free") || !strings.Contains(out, "(pattern /v1/, meter tokens)") {
 		t.Errorf("without a policy, a built-in tier shows or an unknown meter doesn't: %d\n%s", code, out)
@@ -41,7 +42,8 @@ tiers:
 		"POST /search 20 keys of pro " +
 		"POST /chat 5, then the value of X-Cost, and a run keys of all plans " +
 		"/v1/ 1;search=2, plus the response's usage on tokens keys of all plans; no tokens limit for free, pro " +
-		"all others 1 keys of all plans " +
+		"/ 1 keys of all plans " +
+		"the upstream's errors are forwarded, but the bodies of 5xx responses are replaced " +
 		"warning: a route costs more than a tier's smallest limit"
 	if code != 0 || stderr != "" || !strings.HasPrefix(strings.Join(strings.Fields(out), " "), want) {
 		t.Errorf("%d %s\n%s", code, stderr, out)
@@ -63,16 +65,18 @@ func TestGatewayCheckOfAModel(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const routes = "policy: policy.yaml\nanonymous: {tier: std}\nroutes:\n  - {pattern: POST /v1/chat/completions, api: openai, usage: tokens}\n"
 	const uncounted = "(paths /v1/completions /v1/responses /v1/embeddings /v1/messages)"
+	const needsRoot = `line 3: routes: a file with usage needs a route for "/"`
 	if err := os.Mkdir("files", 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ more, has, lacks string }{
-		{"", uncounted, "no tokens limit for std"},
-		{"  - {pattern: /v1/, api: openai}", uncounted, "no tokens limit for std"},
+		{"", needsRoot, "allowed for"},
+		{"  - {pattern: /v1/, api: openai}", needsRoot, "allowed for"},
+		{"  - {pattern: GET /}", needsRoot, "allowed for"},
+		{"  - {pattern: /, api: openai, usage: tokens}", "no tokens limit for staff", "warning"},
 		{"  - {pattern: /, tiers: [staff]}", "no tokens limit for staff", "warning"},
 		{"  - {pattern: /}", uncounted, "all others"},
 		{`  - {pattern: "/{rest...}"}`, uncounted, "all others"},
-		{"  - {pattern: GET /}", "all others", "no tokens limit for std"},
 		{"upstream_key_file: missing", "relative to this file's directory: no such file or directory\n", "missing"},
 	} {
 		for name, text := range map[string]string{
@@ -156,20 +160,39 @@ func TestGatewayCheckReadsTheTokenForKeyLookups(t *testing.T) {
 
 func TestGatewayCheckShowsWhereErrorsPass(t *testing.T) {
 	const routes = "routes: [{pattern: /a, errors: pass}, {pattern: /b, errors: replace}, {pattern: GET /c, show: usage}]"
+	const passed, replaced = "are forwarded in any format\n", "are replaced unless they have Sluice's format\n"
 	for config, want := range map[string]string{
-		"errors: replace":         "",
-		"errors: pass":            "in any format",
-		"errors: pass\n" + routes: "in any format, except on /b",
-		routes:                    "in any format on /a",
+		"{}":                      replaced,
+		"errors: replace_5xx":     "are forwarded, but the bodies of 5xx responses are replaced\n",
+		"errors: pass":            passed,
+		"errors: pass\n" + routes: passed + "on /b, they " + replaced,
+		routes:                    replaced + "on /a, they " + passed,
 	} {
 		path := filepath.Join(t.TempDir(), "gateway.yaml")
 		if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		code, out, stderr := command(t, "", "gateway", "check", path)
-		_, rest, _ := strings.Cut(out, "the upstream's errors are forwarded ")
-		if got, _, _ := strings.Cut(rest, "\n"); code != 0 || got != want {
+		_, rest, _ := strings.Cut(out, "the upstream's errors ")
+		if got, _, _ := strings.Cut(rest, "fingerprint"); code != 0 || got != want {
 			t.Errorf("%q: exit code %d, %q, want %q\n%s", config, code, got, want, stderr)
 		}
+	}
+}
+
+func TestGatewayCheckMarksWhatIsInherited(t *testing.T) {
+	const policy = "tiers: {free: {windows: [{limit: 10}], meters: {calls: [{limit: 99}]}}, anonymous: {any_key: true}}\ndefault_tier: free"
+	code, out, stderr := checkFiles(t, policy, `routes:
+  - {pattern: /, meters: {calls: 1}}
+  - {pattern: /reports/, cost: 5, errors: pass}
+  - {pattern: GET /reports/all}
+  - {pattern: /free, meters: {}}`)
+	const want = "route cost allowed for inherits " +
+		"/ 1;calls=1 keys of all plans nothing " +
+		"/reports/ 5;calls=1 keys of all plans meters from / " +
+		"GET /reports/all 5;calls=1 keys of all plans meters from /; cost, errors from /reports/ " +
+		"/free 1 keys of all plans nothing "
+	if code != 0 || !strings.HasPrefix(out, want) {
+		t.Errorf("exit code %d\n%s\n%s", code, out, stderr)
 	}
 }

@@ -29,6 +29,7 @@ anonymous: {tier: crowd}
 routes:
   - {pattern: POST %s, api: openai, usage: %s}
   - {pattern: POST %s, run: true, cost_header: X-Request-Cost, meters: {%[2]s: %[4]d}}
+  - {pattern: /}
 `, completionPath, meter, jobPath, reservedTokens)
 
 func openGateway(w *world) sender {
