@@ -9,7 +9,7 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// A denial is provisional if only pending leases are in the way: see limiter.PendingWait. Within
+// A denial is provisional if only pending leases are in the way: see limiter/pending.go. Within
 // moments their holder learns whether they are kept or given back. So the node that received the
 // request waits for that and asks again, and the caller gets the real wait, or passes after all.
 

@@ -44,8 +44,8 @@ type Decision struct {
 	// changes between tiers, one with a limit above 10,000, it may be longer by less than one tick. A month
 	// whose renewal day has changed may last up to 61 days. An overdrawn bucket may take twice its period.
 	RetryAfter time.Duration
-	// FullRetryAfter is 0 unless RetryAfter was shortened to PendingWait. It is then the wait if the
-	// pending leases are kept.
+	// FullRetryAfter is 0 unless the denial is provisional. It is then the wait if the pending leases
+	// are kept, and RetryAfter is PendingWait at most.
 	FullRetryAfter time.Duration
 	// EarlyRetryAfter is 0 unless the request may pass before RetryAfter, because live leases may give
 	// back units that are estimates. It is then the longest wait of the windows that deny the request

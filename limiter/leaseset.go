@@ -19,7 +19,9 @@ type leaseSet struct {
 	ended map[RunHash]endedLease
 	// resetAt is not before any acquisition whose units were forgotten when the key's history was reset.
 	resetAt Instant
-	pending []RunHash // of the latest pending leases, the oldest first: see pending.go
+	pending []pendingRun // the oldest first: see pending.go
+	// blockedAt is when undecided leases caused a denial. It is set to 0 if one of them isn't kept.
+	blockedAt Instant
 	// unstoredUntil is when the last of the key's unstored runs expires, or 0: see unstored.go.
 	unstoredUntil Instant
 

@@ -82,7 +82,7 @@ func (ms Meters) join(d *Decision) {
 			}
 		}
 	}
-	if d.RetryAfter != PendingWait { // a limit denies the call whatever becomes of the pending leases
+	if d.RetryAfter != min(d.FullRetryAfter, PendingWait) { // a limit denies the call whatever becomes of the pending leases
 		d.FullRetryAfter = 0
 	}
 	d.setEarlyRetry(earliest)
@@ -237,7 +237,7 @@ func allowMeters(meters []meterTally) {
 }
 
 // noteReserved completes a meter's denial with ReasonRateLimited. It sets Reserved and EarlyRetryAfter, and
-// shortens the wait to PendingWait if only pending leases are in the way. It first forgets up to expireBatch expired leases.
+// marks the denial as provisional if only pending leases are in the way. It first forgets up to expireBatch expired leases.
 // Without leases it changes nothing. s.ev must have measured, and the partition must be locked.
 func (s *meterTally) noteReserved() {
 	set := s.partition.sets.get(s.ev.h.record)
@@ -248,7 +248,7 @@ func (s *meterTally) noteReserved() {
 	i := s.ev.slowestWindow(s.Cost)
 	units := set.reservedSince(s.ev.windowStart(i), s.ev.now)
 	s.Reserved = uint32(min(units, uint64(s.ev.usage[i].used), MaxLimit))
-	set.shortenWait(&s.ev, s.Cost, &s.Decision)
+	set.markProvisional(&s.ev, s.Cost, &s.Decision)
 	needed := s.Cost
 	if s.Fitted { // once the other reservations have ended, the minimum is enough
 		needed = s.MinCost

@@ -30,7 +30,7 @@ func (s *meterTally) reserve(a *Acquisition) {
 		p.recorder.lease(s.id, &l, now)
 	}
 	if a.Pending && !a.Last {
-		set.notePending(l.Run)
+		set.notePending(l.Run, now)
 	}
 }
 

@@ -5,12 +5,35 @@ import (
 	"time"
 )
 
-// PendingWait is the longest wait that is returned if only pending leases deny a request: see Acquisition.Pending. A lease counts
-// as pending for as long, unless [Table.Keep] is called for it.
+// A call over keys on several nodes takes a pending lease from each, and gives the leases back if one
+// node denies: see Acquisition.Pending. A denial that only such leases cause is provisional. It isn't
+// cached, the node that received the call asks again, and callers must not punish it with a lockout.
+//
+//	lease      event                                  next state  its units
+//	none       granted, and another node may deny     undecided   make denials provisional
+//	undecided  Keep, or another try joins the lease   kept        count like any others
+//	undecided  given back                             none        are gone
+//	undecided  maxUndecided passes, as Keep was lost  kept        count like any others
+//
+// A key that uses its whole rate may have undecided leases at all times. Its denials must not stay
+// provisional forever, or it would never be locked out: see hasExceeded.
+
+// PendingWait is the longest wait of a provisional denial.
 const PendingWait = 250 * time.Millisecond
 
-// maxPendingRuns is how many of the latest pending leases of a key are looked at. With more of them waits are as without any.
-const maxPendingRuns = 32
+// maxUndecided is how long a pending lease is undecided without a call of [Table.Keep]. A check can't be
+// given back any later.
+const maxUndecided = MinTTL
+
+// maxPendingRuns limits the undecided leases of a key. Beyond it, the oldest count as kept.
+const maxPendingRuns = 1024
+
+// A pendingRun is a pending lease that hasn't been kept, although it may have been given back.
+type pendingRun struct {
+	run RunHash
+	// Lease.Acquired can't stand for this time, because some kinds of windows backdate it.
+	granted Instant
+}
 
 // A KeptLease names a pending lease, or the reservations of a pending check.
 type KeptLease struct {
@@ -33,53 +56,85 @@ func (t *Table) Keep(l KeptLease) {
 	}
 }
 
-// forgetPending undoes notePending. s may be nil.
-func (s *leaseSet) forgetPending(run RunHash) {
-	if s != nil {
-		s.pending = slices.DeleteFunc(s.pending, func(r RunHash) bool { return r == run })
+// forgetPending undoes notePending, and reports whether the run was noted. s may be nil.
+func (s *leaseSet) forgetPending(run RunHash) (found bool) {
+	if s == nil {
+		return false
 	}
+	i := slices.IndexFunc(s.pending, func(p pendingRun) bool { return p.run == run })
+	if i >= 0 {
+		s.pending = slices.Delete(s.pending, i, i+1)
+	}
+	return i >= 0
 }
 
 // notePending notes the run of a pending lease that s has got.
-func (s *leaseSet) notePending(run RunHash) {
-	s.forgetPending(run) // of a lease that was given back
-	if len(s.pending) == maxPendingRuns {
-		s.pending = append(s.pending[:0], s.pending[1:]...)
+func (s *leaseSet) notePending(run RunHash, now Instant) {
+	if s.forgetPending(run) { // its earlier lease was given back
+		s.blockedAt = 0
 	}
-	s.pending = append(s.pending, run)
+	for len(s.pending) > 0 && (len(s.pending) == maxPendingRuns || s.undecidedLease(s.pending[0], now) == nil) {
+		s.pending, s.blockedAt = s.pending[1:], 0
+	}
+	s.pending = append(s.pending, pendingRun{run, now})
 }
 
-// undecided returns the units and slots that pending leases have taken within the last PendingWait before now: their callers may
-// still give them back. It looks only at the last maxPendingRuns such leases. s may be nil: both are 0 then.
-func (s *leaseSet) undecided(now Instant) (units, slots uint32) {
+// undecidedLease returns the lease of p if its caller may still give it back, and otherwise nil.
+func (s *leaseSet) undecidedLease(p pendingRun, now Instant) *Lease {
+	if _, l := s.liveOf(p.run); l != nil && l.granted.Pending && now < p.granted.Add(maxUndecided) {
+		return &l.granted
+	}
+	return nil
+}
+
+// undecided returns the units and slots of the undecided leases, and forgets the other pending runs.
+// s may be nil.
+func (s *leaseSet) undecided(now Instant) (units uint64, slots uint32) {
 	if s == nil {
 		return 0, 0
 	}
-	for _, run := range s.pending {
-		_, l := s.liveOf(run)
-		if l == nil || !l.granted.Pending || l.granted.Acquired.Add(PendingWait) <= now {
-			continue
+	s.pending = slices.DeleteFunc(s.pending, func(p pendingRun) bool {
+		l := s.undecidedLease(p, now)
+		if l == nil {
+			s.blockedAt = 0
+			return true
 		}
-		if units += l.granted.Taken.Units; !l.granted.NoSlot {
+		if units += uint64(l.Taken.Units); !l.NoSlot {
 			slots++
 		}
-	}
+		return false
+	})
 	return units, slots
 }
 
-// shortenWait makes RetryAfter and Reset of the denial d no longer than PendingWait if cost would pass without the units that
-// pending leases have taken within the last PendingWait. Otherwise, or if s is nil, d stays. ev must have measured the key of s.
-// The partition must be locked.
-func (s *leaseSet) shortenWait(ev *evaluation, cost Cost, d *Decision) {
+// markProvisional makes d, a denial with a wait, provisional if cost would pass without the undecided
+// leases. ev must have measured the key of s, which may be nil.
+func (s *leaseSet) markProvisional(ev *evaluation, cost Cost, d *Decision) {
 	units, _ := s.undecided(ev.now)
-	if units == 0 || d.RetryAfter <= PendingWait {
+	if units == 0 || d.IsProvisional() {
 		return
 	}
 	for i := range ev.tier.n {
-		if used := ev.usage[i].used; uint64(used-min(used, units))+uint64(max(cost, 1)) > uint64(ev.tier.windows[i].limit) {
+		if uint64(ev.usage[i].used)+uint64(max(cost, 1)) > uint64(ev.tier.windows[i].limit)+units {
 			return
 		}
 	}
-	d.RetryAfter, d.FullRetryAfter = PendingWait, d.RetryAfter
-	ev.setReset(d, min(d.Reset, PendingWait))
+	if d.RetryAfter <= PendingWait && s.hasExceeded(ev.now) {
+		return
+	}
+	d.FullRetryAfter = d.RetryAfter
+	if d.RetryAfter > PendingWait {
+		d.RetryAfter = PendingWait
+		ev.setReset(d, min(d.Reset, PendingWait))
+	}
+}
+
+// hasExceeded is called for a denial that undecided leases cause. It reports whether they caused one
+// within the last PendingWait too, and all leases of that time were kept. The key has then exceeded its
+// limit, whatever becomes of the newer leases.
+func (s *leaseSet) hasExceeded(now Instant) bool {
+	if s.blockedAt == 0 || s.blockedAt.Add(PendingWait) <= now {
+		s.blockedAt = now
+	}
+	return s.pending[0].granted > s.blockedAt
 }

@@ -51,7 +51,7 @@ func (s *tally) reserveFor(check *PendingCheck, cost Cost, tier string) {
 	s.ev.take(&l, set, cost)
 	p.addLease(s.id, set, l, now)
 	if !check.Last {
-		set.notePending(run)
+		set.notePending(run, now)
 	}
 }
 

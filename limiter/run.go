@@ -139,8 +139,8 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 		}
 	}
 	a.findRoom(set, ev.now, &g)
-	if g.Decision = ev.decideAcquisition(a.Cost, g.Reason != ReasonNone); g.Decision.RetryAfter > PendingWait {
-		set.shortenWait(ev, *a.Cost, &g.Decision)
+	if g.Decision = ev.decideAcquisition(a.Cost, g.Reason != ReasonNone); g.Decision.RetryAfter > 0 {
+		set.markProvisional(ev, *a.Cost, &g.Decision)
 	}
 	if a.Cost != nil {
 		p.suggestEarlyRetry(ev, *a.Cost, *a.Cost, &g.Decision)
@@ -186,7 +186,7 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, meters []met
 	l.amount = a.costKind(units)
 	p.addLease(a.Key.ID, set, l, ev.now) // before its units are counted, see settle.go
 	if a.Pending && !a.Last {
-		set.notePending(l.Run)
+		set.notePending(l.Run, ev.now)
 	}
 	if units > 0 {
 		p.admit(a.Key.ID, ev, units)

@@ -127,7 +127,7 @@ func (t *Table) checkLocked(p *partition, id Identity, ev *evaluation, cost Cost
 
 // conclude finishes a request of the key id that ev.decide has decided into d. counts says that the whole call passes: then it
 // counts a cost above 0, for which ev must have a record. It records all changes for the copies, sets Limit, Remaining and Reset
-// of d, and shortens a wait that only pending leases cause. It never changes d.Allowed. p must be locked.
+// of d, and marks a denial that only pending leases cause. It never changes d.Allowed. p must be locked.
 func (p *partition) conclude(id Identity, ev *evaluation, cost Cost, d *Decision, counts bool) {
 	if counts && cost > 0 {
 		d.Exactness = ev.exactness // which insertKey may have changed
@@ -137,9 +137,7 @@ func (p *partition) conclude(id Identity, ev *evaluation, cost Cost, d *Decision
 	}
 	ev.report(d)
 	if d.RetryAfter > 0 {
-		if d.RetryAfter > PendingWait {
-			p.sets.get(ev.h.record).shortenWait(ev, cost, d)
-		}
+		p.sets.get(ev.h.record).markProvisional(ev, cost, d)
 		ev.setReset(d, d.RetryAfter)
 	}
 }

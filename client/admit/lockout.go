@@ -127,7 +127,7 @@ func (l Lockout) enforce(ctx context.Context, limiter Limiter, req *Request, v, 
 }
 
 // isStrike reports whether a key has exceeded a rate limit. It hasn't if the units in its way belong to
-// open reservations or undecided calls, which may give them back.
+// open reservations, or to calls that another limit may still deny, because those may give them back.
 func isStrike(d *client.Decision) bool {
 	return d.Reason == client.RateLimited && d.FullRetryAfter == 0 && d.EarlyRetryAfter == 0
 }

@@ -17,7 +17,7 @@ const maxKeptSize = 128 << 10
 
 // Keep tells a holder that a pending lease won't be given back. It never blocks, and gets no answer.
 // The notice arrives before any call that is forwarded later. If it is lost, the holder treats the
-// lease as pending for up to limiter.PendingWait.
+// lease as pending for up to limiter.MinTTL.
 func (t *Transport) Keep(to string, l limiter.KeptLease) {
 	if n := t.findNode(to); n != nil {
 		n.forwarder.keep(l)

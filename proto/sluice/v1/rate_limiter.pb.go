@@ -544,7 +544,7 @@ type Decision struct {
 	Subject Subject `protobuf:"varint,13,opt,name=subject,proto3,enum=sluice.v1.Subject" json:"subject,omitempty"`
 	// Set if the denial is *provisional*. That means the request is blocked by the units of a
 	// `CheckAll` or `AcquireAll` call that another node may still deny. `retry_after_ms` is then
-	// shortened to 250, and this field has the wait in milliseconds if those units stay counted.
+	// 250 at most, and this field has the wait in milliseconds if those units stay counted.
 	// Don't cache a provisional denial, except for use during an outage.
 	FullRetryAfterMs *uint32 `protobuf:"varint,14,opt,name=full_retry_after_ms,json=fullRetryAfterMs,proto3,oneof" json:"full_retry_after_ms,omitempty"`
 	// If the request must wait until a calendar window resets, the kind of that window. The window
