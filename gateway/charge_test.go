@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/gateway"
+	"github.com/overten/sluice/gateway/config"
 )
 
 func chargeFiles(t *testing.T, statuses string) setup {
@@ -87,6 +88,80 @@ func TestChargeWithoutAResponse(t *testing.T) {
 	})
 }
 
+// beginResponse sends a status, and the first bytes of a body.
+func beginResponse(w http.ResponseWriter, status int, length string) {
+	if length != "" {
+		w.Header().Set("Content-Length", length)
+	}
+	w.WriteHeader(status)
+	io.WriteString(w, "the first bytes")
+	w.(http.Flusher).Flush()
+}
+
+func TestIncompleteResponses(t *testing.T) {
+	const paid = "statuses: [2xx, 404]"
+	for name, c := range map[string]struct {
+		statuses, path string
+		status         int
+		length         string
+		stalls, leaves bool
+		calls          uint32
+	}{
+		"the upstream dies":        {paid, "/", 200, "5000", false, false, 0},
+		"it dies in a stream":      {paid, "/", 200, "", false, false, 0},
+		"it dies in a run":         {paid, "/run", 200, "5000", false, false, 0},
+		"it dies in a paid error":  {paid, "/", 404, "5000", false, false, 0},
+		"it stalls":                {paid, "/", 200, "5000", true, false, 0},
+		"the client leaves":        {paid, "/", 200, "5000", true, true, 1},
+		"failures are paid for":    {"except: [404]", "/", 200, "5000", false, false, 1},
+		"only timeouts are free":   {"except: [408]", "/", 200, "5000", true, false, 0},
+		"a free status stays free": {"except: [206]", "/run", 206, "5000", false, false, 0},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			s := chargeFiles(t, c.statuses)
+			s.upstream = func(w http.ResponseWriter, r *http.Request) {
+				if beginResponse(w, c.status, c.length); c.stalls {
+					<-r.Context().Done()
+				}
+				panic(http.ErrAbortHandler)
+			}
+			r := newRig(t, s)
+			conn := r.dial(t)
+			fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n\r\n", c.path, free)
+			res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !c.leaves {
+				if _, err := io.ReadAll(res.Body); err == nil && res.StatusCode != http.StatusBadGateway {
+					t.Error("the client can't tell that the response is incomplete")
+				}
+			}
+			conn.Close()
+			synctest.Wait()
+			r.wantUsed(t, free, "calls", c.calls)
+			r.wantUsed(t, free, "requests", 1)
+		})
+	}
+}
+
+// The client starts to read just after the ceiling, so the gateway's next read from the upstream fails.
+func TestAClientThatReadsTooSlowlyPays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := chargeFiles(t, "statuses: [2xx]")
+		s.upstream = func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 32<<20)) }
+		r := newRig(t, s)
+		conn := r.dial(t)
+		fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n\r\n", free)
+		time.Sleep(config.Default().SyncCeiling + 100*time.Millisecond)
+		if n, _ := io.Copy(io.Discard, conn); n == 0 || n >= 32<<20 {
+			t.Fatalf("the client got %d bytes, want a part of the response", n)
+		}
+		synctest.Wait()
+		r.wantUsed(t, free, "calls", 1)
+	})
+}
+
 func TestOnlyRunsLeaveTheirLeaseToAWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := chargeFiles(t, "statuses: [2xx]")
@@ -123,6 +198,21 @@ func TestGRPCErrorsAreFree(t *testing.T) {
 		synctest.Wait()
 		r.wantUsed(t, free, "calls", 2)
 	})
+}
+
+func TestAGRPCResponseWithoutAStatusIsFree(t *testing.T) {
+	for contentType, calls := range map[string]uint32{"application/grpc": 0, "application/json": 1} {
+		runInBubble(t, contentType, func(t *testing.T) {
+			s := chargeFiles(t, "statuses: [2xx]")
+			s.upstream = func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Content-Type", contentType)
+				beginResponse(w, http.StatusOK, "")
+			}
+			r := newRig(t, s)
+			r.post(t, "/shop.Shop/Buy", free, "", header{"Content-Type", "application/grpc"})
+			r.wantUsed(t, free, "calls", calls)
+		})
+	}
 }
 
 func TestTheAccessLogHasTheUnitsOfUnlimitedMeters(t *testing.T) {

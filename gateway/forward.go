@@ -42,7 +42,7 @@ type forwarding struct {
 	grpcFailed     bool        // the upstream has sent a gRPC status other than OK
 	connection     []string    // the header Connection of the upstream's response
 	endless        bool        // the response is a gRPC stream, which has no ceiling
-	brokeOff       bool        // the upstream broke off its response
+	brokeOff       bool        // the upstream broke off its response, or was too slow to finish it
 	uploadBroke    atomic.Bool // the client's body could not be read
 	connected      atomic.Bool // see delivery.reached
 }
@@ -102,6 +102,7 @@ func (f *forwarding) outbound(client *http.ResponseController, cancel context.Ca
 // delivery returns what has become of the request so far. It also works for one that wasn't forwarded.
 func (f *forwarding) delivery() delivery {
 	d := delivery{reached: f.connected.Load(), upstreamStatus: f.upstreamStatus, grpcFailed: f.grpcFailed, status: f.out.status}
+	d.brokeOff = f.brokeOff && !f.uploadBroke.Load() // a client can break the response by breaking its upload
 	d.clientLeft = f.in.http.Context().Err() != nil
 	if f.ctx != nil {
 		cause := context.Cause(f.ctx)
@@ -124,7 +125,7 @@ func (f *forwarding) settle() {
 // the client might see a connection that closes without a response, after which some clients send the
 // request again by themselves.
 func (f *forwarding) flushBrokenOff() {
-	if f.brokeOff {
+	if f.brokeOff && f.out.errorCode == "" {
 		f.settle() // first, as a client that does not read may take long
 		_ = http.NewResponseController(f.out.writer).Flush()
 	}

@@ -34,9 +34,7 @@ func (f *forwarding) receive(res *http.Response) error {
 	fixLocation(res, f.in.gateway.upstream)
 	f.filterTrailer(res.Trailer)
 	f.noteGRPCStatus(res.Header)
-	// A lease that only charge needs is settled at once, so that a stream or WebSocket doesn't keep a
-	// reservation open. The status of a gRPC call may come only in its trailer.
-	if f.bill.ticket.IsOnlyForCharge() && f.in.grpc == grpcreply.None && f.match.inspector == nil {
+	if f.bill.ticket.IsOnlyForCharge() && f.match.inspector == nil && f.statusDecidesCharge(res.StatusCode) {
 		f.settle()
 	}
 	if res.StatusCode == http.StatusSwitchingProtocols {
@@ -50,6 +48,7 @@ func (f *forwarding) receive(res *http.Response) error {
 		}
 	} else if res.StatusCode >= 400 {
 		if err := f.checkError(res); err != nil {
+			f.noteBreak()
 			return err
 		}
 	}
@@ -59,6 +58,28 @@ func (f *forwarding) receive(res *http.Response) error {
 	f.out.status = res.StatusCode
 	res.Body = &download{ReadCloser: res.Body, call: f, response: res}
 	return nil
+}
+
+// statusDecidesCharge reports whether nothing that follows the header can change what the request
+// costs. A free response stays free, and a WebSocket that has opened has succeeded. Any other response
+// may still break off, and the status of a gRPC call may come only in its trailer.
+func (f *forwarding) statusDecidesCharge(status int) bool {
+	return f.in.grpc == grpcreply.None && (status == http.StatusSwitchingProtocols || !f.in.rules.Charge.Charges(status))
+}
+
+// noteBreak must be called if the gateway has waited for more of the upstream's body, and that has
+// failed. It sets brokeOff unless the client or a shutdown has ended the call.
+func (f *forwarding) noteBreak() {
+	cause := context.Cause(f.ctx)
+	f.brokeOff = cause == nil || errors.Is(cause, errCeiling)
+}
+
+// noteMissingGRPCStatus must be called at the end of res. Clients take a gRPC response without a
+// status for an error. gRPC-Web has its status in the body.
+func (f *forwarding) noteMissingGRPCStatus(res *http.Response) {
+	if f.in.grpc == grpcreply.Native && grpcreply.ProtocolOf(res.Header) == grpcreply.Native {
+		f.grpcFailed = f.grpcFailed || !grpcreply.HasStatus(res.Header) && !grpcreply.HasStatus(res.Trailer)
+	}
 }
 
 // filterTrailer takes the cost out of the upstream's trailer, and removes what is not for the client.
@@ -128,6 +149,8 @@ type download struct {
 // lease, which may wait for the limiter. If the upstream breaks off, Read logs the error and sets brokeOff.
 func (d *download) Read(b []byte) (int, error) {
 	f := d.call
+	// If the ceiling was reached between two reads, the gateway was waiting for the client.
+	inTime := f.ctx.Err() == nil
 	n, err := d.ReadCloser.Read(b)
 	if err != nil && err != io.EOF && f.endGRPCStream(d.response, err) {
 		err = io.EOF
@@ -137,16 +160,19 @@ func (d *download) Read(b []byte) (int, error) {
 		f.progress()
 	case err == io.EOF:
 		f.filterTrailer(d.response.Trailer)
+		f.noteMissingGRPCStatus(d.response)
 		f.out.ceiling.lift()
 		f.settle()
 		if !f.endless {
 			f.out.ceiling.boundLastBytes(time.Now())
 		}
 	case context.Cause(f.ctx) == nil:
-		f.brokeOff = true
 		f.in.warn("the upstream's response ended unexpectedly", err)
 	case errors.Is(context.Cause(f.ctx), errCeiling):
 		f.in.warn("the upstream exceeded sync_ceiling in the middle of its response", f.ceilingError())
+	}
+	if err != nil && err != io.EOF && inTime {
+		f.noteBreak()
 	}
 	return n, err
 }

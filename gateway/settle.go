@@ -32,6 +32,7 @@ type delivery struct {
 	reached        bool // the upstream may have seen the request; known only with a ticket or an inspector
 	upstreamStatus int  // 0 unless the upstream has responded
 	grpcFailed     bool // the upstream has sent a gRPC status other than OK
+	brokeOff       bool // the upstream has broken off its response, or has been too slow to finish it
 	timedOut       bool // the sync ceiling was reached
 	clientLeft     bool // or the gateway has cut the connection off
 	status         int  // of the response to the client; 0: there is none yet
@@ -108,7 +109,8 @@ func (b *bill) settle(m *match, d delivery) {
 }
 
 // statusForCharge returns the status by which the setting charge judges the request. That is the
-// upstream's own, even if the gateway has replaced it. It returns false if the request is paid for anyway.
+// upstream's own, even if the gateway has replaced it. An incomplete response counts like a missing
+// one. statusForCharge returns false if the request is paid for anyway.
 func (b *bill) statusForCharge(d delivery) (int, bool) {
 	switch {
 	case b.in.rules.Charge == nil:
@@ -117,6 +119,11 @@ func (b *bill) statusForCharge(d delivery) (int, bool) {
 		return 0, false // the client has chosen not to wait, and pays for the work that it has started
 	case d.grpcFailed:
 		return http.StatusInternalServerError, true
+	case d.brokeOff && b.in.rules.Charge.Charges(d.upstreamStatus):
+		if d.timedOut {
+			return http.StatusRequestTimeout, true
+		}
+		return http.StatusBadGateway, true
 	}
 	return cmp.Or(d.upstreamStatus, d.status), true
 }

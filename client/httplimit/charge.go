@@ -15,8 +15,9 @@ import (
 // A Charge says which responses a customer pays for. After any other response, the request gets its
 // units of Meters back. It still counts against the tier's windows.
 //
-// A WebSocket that opens counts as 200. A gRPC error counts as 500, and so does a handler that panics
-// or leaves its error to Echo or Gin. A client that leaves before the handler returns always pays.
+// A WebSocket that opens counts as 200. A gRPC error counts as 500, and so does a handler that panics,
+// writes less than its Content-Length, or leaves its error to Echo or Gin. A client that leaves before
+// the handler returns always pays.
 type Charge struct {
 	// Meters are the names of the meters to give back. Config.Meters must take them.
 	Meters []string
@@ -57,11 +58,13 @@ func parseStatuses(field string, texts []string) (ranges []admit.StatusRange, _ 
 
 // applyCharge gives back the meters of a request whose response is free. failed is as for end.
 func (s *settlement) applyCharge(failed bool) {
-	switch status := s.writer.HandlerStatus(); {
-	case s.request.Charge == nil || hasLeft(s.httpRequest):
-	case failed && status == 0, grpcreply.IsFailure(s.writer.Header()):
-		s.ticket.Judge(http.StatusInternalServerError)
-	default:
-		s.ticket.Judge(cmp.Or(status, http.StatusOK))
+	if s.request.Charge == nil || hasLeft(s.httpRequest) {
+		return
 	}
+	status := s.writer.HandlerStatus()
+	brokeOff := failed && !s.writer.Hijacked() && (status == 0 || s.request.Charge.Charges(status)) // a free status stays free
+	if brokeOff || grpcreply.IsFailure(s.writer.Header()) {
+		status = http.StatusInternalServerError
+	}
+	s.ticket.Judge(cmp.Or(status, http.StatusOK))
 }

@@ -71,6 +71,15 @@ func TestCharge(t *testing.T) {
 		case "nothing":
 		case "panic":
 			panic("bug")
+		case "aborted", "left and aborted":
+			w.Write([]byte("the first bytes"))
+			if outcome != "aborted" {
+				cancel()
+			}
+			panic(http.ErrAbortHandler)
+		case "whole", "part":
+			w.Header().Set("Content-Length", "5")
+			w.Write([]byte(outcome))
 		case "grpc":
 			w.Header().Set(http.TrailerPrefix+"Grpc-Status", "13")
 		case "left":
@@ -81,7 +90,10 @@ func TestCharge(t *testing.T) {
 			w.WriteHeader(status)
 		}
 	})
-	for outcome, want := range map[string]uint32{"200": 1, "202": 1, "204": 0, "404": 1, "500": 0, "nothing": 1, "panic": 0, "grpc": 0, "left": 1} {
+	for outcome, want := range map[string]uint32{
+		"200": 1, "202": 1, "204": 0, "404": 1, "500": 0, "nothing": 1, "panic": 0, "grpc": 0, "left": 1,
+		"aborted": 0, "left and aborted": 1, "whole": 1, "part": 0,
+	} {
 		before := l.MeterUsed(apiKey, "calls")
 		func() {
 			defer func() { _ = recover() }()

@@ -63,7 +63,7 @@ var timeoutStatuses = []int{http.StatusRequestTimeout, http.StatusServiceUnavail
 // handlerEnded settles the request after its handler has returned or panicked.
 func (s *settlement) handlerEnded(panicked bool) {
 	m, status := s.middleware, s.writer.HandlerStatus()
-	failed := panicked || s.writer.LeftToRouter()
+	failed := panicked || s.writer.LeftToRouter() || s.writer.EndsEarly()
 	succeeded := !failed && (status == 0 || status == http.StatusOK)
 	reserves := s.request.Reserve || s.request.model != nil
 	switch {
@@ -83,7 +83,7 @@ func (s *settlement) handlerEnded(panicked bool) {
 }
 
 // end settles the request and gives up its leases, unless that was done before. failed says that the
-// handler has failed without writing a response.
+// handler has failed to write a whole response.
 func (s *settlement) end(failed bool) {
 	if s.returned.Load() { // the writer may belong to another request by now
 		return

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -35,6 +36,7 @@ type Writer struct {
 	status   int     // 0 until the final response has begun
 	informed bool    // an informational response was sent before it
 	hijacked bool    // the handler has taken the connection over
+	written  int64   // bytes of the body that the handler has passed to this writer
 
 	upload    *upload       // nil: the request has no body to wait for
 	held      *heldResponse // nil: nothing is held back
@@ -52,6 +54,15 @@ func NewWriter(w http.ResponseWriter, r *http.Request) *Writer {
 
 // Status returns the status of the final response, or 0 if that has not begun.
 func (w *Writer) Status() int { return w.status }
+
+// Hijacked reports whether the handler has taken the connection over.
+func (w *Writer) Hijacked() bool { return w.hijacked }
+
+// EndsEarly reports whether the handler has begun a body, but written less than its Content-Length.
+func (w *Writer) EndsEarly() bool {
+	length, _ := strconv.ParseInt(w.Header().Get("Content-Length"), 10, 64) // 0 without the header
+	return w.written > 0 && w.written < length
+}
 
 // SetImplicitStatus sets the status for a response that begins without one, in place of 200.
 func (w *Writer) SetImplicitStatus(status int) { w.implicit = status }
@@ -120,6 +131,7 @@ func (w *Writer) WriteHeader(status int) {
 // soon as it is longer than maxHeld.
 func (w *Writer) Write(b []byte) (int, error) {
 	w.begin()
+	w.written += int64(len(b))
 	if w.held != nil && len(w.held.body)+len(b) <= maxHeld {
 		w.held.body = append(w.held.body, b...)
 		return len(b), nil
@@ -136,6 +148,7 @@ func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 	}
 	w.CompleteHeaders()
 	n, err := io.Copy(w.ResponseWriter, r)
+	w.written += n
 	if n > 0 { // otherwise the handler can still choose a status
 		w.status = cmp.Or(w.status, http.StatusOK)
 	}
