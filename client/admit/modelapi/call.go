@@ -6,7 +6,7 @@ import "cmp"
 //
 // A server reports usage in one of three ways: once for the whole call, as running totals on many
 // events, or (llama.cpp) once for each choice as it finishes. Only the last kind is added up. A usage
-// that has only zeros counts as missing.
+// that has only zeros, and no iterations, counts as missing.
 type call struct {
 	id        string
 	idChanges bool // some servers give each chunk a new id
@@ -81,12 +81,21 @@ func (c *call) add(e *event, stream bool) {
 	c.text += e.textBytes()
 	c.unreported += e.textBytes()
 	if e.iterations.tokens.sum() > 0 {
-		c.iterations = e.iterations
+		c.addIterations(e)
 	}
 	if report := e.report(); report != (counts{}) {
 		c.running = c.running || stream && e.choices > 0 && e.finished == 0 && e.hasOutput()
 		c.summarized = c.summarized || summary
 		c.addReport(e, report)
+	}
+}
+
+// addIterations notes a list of iterations, which covers all output so far. Next to a list of only
+// compactions, totals of 0 aren't missing: no reply was generated, whatever the first event said.
+func (c *call) addIterations(e *event) {
+	c.iterations, c.hasOutput, c.unreported = e.iterations, true, 0
+	if !e.iterations.hasMessage && e.report() == (counts{}) {
+		c.usage = counts{}
 	}
 }
 
@@ -137,7 +146,7 @@ func (c *call) tokens(req Request) (tokens Usage, estimated bool) {
 		// A choice that was cut off is as long as the request allows.
 		longest := min(c.usage.outputTokens(), int64(req.AnswerLength))
 		output = max(output, tokensOf(c.text), min(c.cutOff, MaxTokens)*longest)
-	case prompt == 0 && c.usage.total == 0 && !c.iterations.hasMessage:
+	case prompt == 0 && c.usage.total == 0 && c.iterations.tokens.sum() == 0:
 		prompt = int64(req.Prompt)
 		fallthrough
 	default:

@@ -16,7 +16,7 @@ export class ModelCall {
   /** Its last event has come. */
   private ended = false
 
-  private readonly usage = new Counts()
+  private usage = new Counts()
   private iterations: Iterations = { tokens: 0, hasMessage: false }
   private images = 0
   /** Usage has come with the output of an unfinished choice. */
@@ -93,8 +93,17 @@ export class ModelCall {
     this.cutOff += event.cutOff
     this.textBytes += event.textBytes
     this.unreportedBytes += event.textBytes
-    if (event.iterations.tokens > 0) this.iterations = event.iterations
+    if (event.iterations.tokens > 0) this.addIterations(event)
     if (!event.report.isEmpty) this.addReport(event, isSummary)
+  }
+
+  /** Notes a list of iterations, which covers all output so far. */
+  private addIterations(event: ModelEvent): void {
+    this.iterations = event.iterations
+    this.hasOutput = true
+    this.unreportedBytes = 0
+    // No reply was generated, whatever the first event said.
+    if (!event.iterations.hasMessage && event.report.isEmpty) this.usage = new Counts()
   }
 
   private addReport(event: ModelEvent, isSummary: boolean): void {
@@ -138,7 +147,7 @@ export class ModelCall {
       // A choice that was cut off is as long as the request allows.
       output = Math.max(output, tokensOf(this.textBytes), this.cutOff * Math.min(usage.outputTokens, request.answerLength))
     } else {
-      if (prompt === 0 && usage.total === 0 && !iterations.hasMessage) prompt = request.prompt
+      if (prompt === 0 && usage.total === 0 && iterations.tokens === 0) prompt = request.prompt
       output += tokensOf(this.unreportedBytes)
     }
     return this.images + (iterations.hasMessage ? Math.max(prompt + output, iterations.tokens) : prompt + output + iterations.tokens)

@@ -86,11 +86,17 @@ class _Call:
         self.text_bytes += event.text_bytes
         self.unreported_bytes += event.text_bytes
         if event.iterations.tokens:
-            self.iterations = event.iterations
+            self._add_iterations(event)
         if any(event.report):
             self.running |= stream and event.choices > 0 and not event.finished and event.has_output
             self.summarized |= summary
             self._add_report(event)
+
+    def _add_iterations(self, event: Event) -> None:
+        """Notes a list of iterations, which covers all output so far."""
+        self.iterations, self.has_output, self.unreported_bytes = event.iterations, True, 0
+        if not event.iterations.has_message and not any(event.report):
+            self.usage = Counts()  # no reply was generated, whatever the first event said
 
     def _add_report(self, event: Event) -> None:
         report, before = event.report, self.reported_output
@@ -120,7 +126,7 @@ class _Call:
             longest = min(self.usage.output_tokens, request.answer_length)  # of a choice that was cut off
             output = max(output, tokens_of(self.text_bytes), self.cut_off * longest)
         else:
-            if not (prompt or self.usage.total or self.iterations.has_message):
+            if not (prompt or self.usage.total or self.iterations.tokens):
                 prompt = request.prompt
             output += tokens_of(self.unreported_bytes)
         if self.iterations.has_message:
