@@ -3,12 +3,11 @@ package gateway
 import (
 	"cmp"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/overten/sluice/client/admit"
-	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 )
 
 // A bill has the slots and reservations that a request holds, until it is settled.
@@ -56,7 +55,7 @@ func (b *bill) upstreamsLease() string {
 }
 
 // readCost removes the header name from h, the upstream's header or trailer, and notes its last value
-// as the request's real cost. It warns of a value that is no whole number from 0 to limiter.MaxCost.
+// as the request's real cost, rounded up. It warns of a value that is no number from 0 to admit.MaxCost.
 func (b *bill) readCost(h http.Header, name string) {
 	key := http.CanonicalHeaderKey(name)
 	values := h[key]
@@ -65,13 +64,13 @@ func (b *bill) readCost(h http.Header, name string) {
 		return
 	}
 	value := strings.TrimSpace(values[len(values)-1])
-	units, err := strconv.ParseUint(value, 10, 32)
-	if err != nil || units > uint64(limiter.MaxCost) {
-		b.in.gateway.warn("the upstream reported a cost that is not a whole number from 0 to 1000000000, so the reserved cost stays counted",
+	units, ok := contract.ParseUnits(value)
+	if !ok || units > admit.MaxCost {
+		b.in.gateway.warn("the upstream reported a cost that is not a number from 0 to 1000000000, so the reserved cost stays counted",
 			"request_id", b.in.id, "header", name, "value", b.in.redact(value[:min(len(value), 40)]))
 		return
 	}
-	b.ticket.SetCost(uint32(units))
+	b.ticket.SetCost(units)
 }
 
 // settle settles what the request has used, and gives up its leases. Call it once, when the cost

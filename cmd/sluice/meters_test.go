@@ -131,8 +131,8 @@ func TestMeters(t *testing.T) {
 	run("mistakes", func(c *twoNodes) {
 		c.answers(2, `--meter: meter tokns is not known: the policy has search, tokens`, "check", "--key", "sk_f", "--meter", "tokns=1")
 		c.answers(2, `--meter: meter tokns is not known`, "check", "--key", "sk_f", "--key", "sk_g", "--meter", "tokns=1")
-		c.answers(2, `--meter: must be a name and a whole number`, "check", "--key", "sk_f", "--meter", "tokens")
-		c.answers(2, `--meter: must be a name and a whole number`, "check", "--key", "sk_f", "--meter", "tokens=1.5")
+		c.answers(2, `--meter: must be a name and a number`, "check", "--key", "sk_f", "--meter", "tokens")
+		c.answers(2, `--meter: must be a name and a number`, "check", "--key", "sk_f", "--meter", "tokens=-1")
 		c.says(0, `no usage to clear\. Check the spelling of --meter`, "reset", "--key", "sk_f", "--meter", "serch")
 		c.answers(2, `--meter: names the same meter twice`, "check", "--key", "sk_f", "--cost", "1;tokens=1", "--meter", "tokens=2")
 		c.answers(2, `--cost: a meter's name must be`, "check", "--key", "sk_f", "--cost", "1;Tokens=1")

@@ -3,6 +3,7 @@ package contract
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -31,9 +32,41 @@ func CheckMeterName(name string) error {
 	return nil
 }
 
+// ParseUnits reads a decimal number such as 5, 5.0, 2.5 or 1e-05, and rounds it up to whole units. It
+// works on the digits, so the result is exact. It returns false for any other text, for a number
+// with a sign, and for one that doesn't fit.
+func ParseUnits(text string) (units uint32, ok bool) {
+	var exponent int64
+	if i := strings.IndexAny(text, "eE"); i >= 0 {
+		var err error
+		if exponent, err = strconv.ParseInt(text[i+1:], 10, 10); err != nil { // 10 bits are enough for any float64
+			return 0, false
+		}
+		text = text[:i]
+	}
+	whole, fraction, _ := strings.Cut(text, ".")
+	digits := whole + fraction
+	if digits == "" || strings.ContainsFunc(digits, func(c rune) bool { return c < '0' || c > '9' }) {
+		return 0, false
+	}
+	var n uint64
+	for point := len(whole) + int(exponent); point > 0 && n <= math.MaxUint32; point-- {
+		if n *= 10; digits != "" {
+			n, digits = n+uint64(digits[0]-'0'), digits[1:]
+		}
+	}
+	if strings.TrimLeft(digits, "0") != "" {
+		n++
+	}
+	if n > math.MaxUint32 {
+		return 0, false
+	}
+	return uint32(n), true
+}
+
 // ParseCost reads what a request takes, as headers and command lines spell it: "1" is one unit of the tier's windows, and
 // "1;tokens=2000" also 2,000 units of the meter tokens. Without the first number, as in "tokens=2000", the cost is 1. meters is
-// nil if the text names none. These are errors: an empty text, a number that is no uint32, a meter's name that is invalid or
+// nil if the text names none. These are errors: an empty text, a number that ParseUnits rejects, a meter's name that is invalid or
 // repeated, and more than MaxMeters meters. The error does not repeat the text.
 func ParseCost(text string) (cost uint32, meters map[string]uint32, err error) {
 	cost = 1
@@ -43,15 +76,15 @@ func ParseCost(text string) (cost uint32, meters map[string]uint32, err error) {
 		if name = strings.TrimSpace(name); !named {
 			number = name
 		}
-		n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 32)
-		if err != nil || !named && !first {
-			return 0, nil, errors.New("must be a whole number, which meters may follow, as in 1;tokens=2000;search=1")
+		n, ok := ParseUnits(strings.TrimSpace(number))
+		if !ok || !named && !first {
+			return 0, nil, errors.New("must be 0 or a positive number, which meters may follow, as in 1;tokens=2000;search=1")
 		}
 		if first = false; !named {
-			cost = uint32(n)
+			cost = n
 			continue
 		}
-		if meters, err = addMeter(meters, name, uint32(n)); err != nil {
+		if meters, err = addMeter(meters, name, n); err != nil {
 			return 0, nil, err
 		}
 	}

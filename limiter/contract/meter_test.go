@@ -21,6 +21,22 @@ func TestMeterNames(t *testing.T) {
 	}
 }
 
+func TestParseUnits(t *testing.T) {
+	for text, want := range map[string]uint32{
+		"5": 5, "5.0": 5, "5.": 5, "007": 7, "2.5": 3, ".5": 1, "0.0": 0, "0e300": 0, "1e-05": 1, "5e-324": 1, "1.0E7": 10_000_000,
+		"1.25e+1": 13, "1200e-2": 12, "5.00000000000000000000000000000000001": 6, "4294967294.1": 1<<32 - 1,
+	} {
+		if got, ok := ParseUnits(text); !ok || got != want {
+			t.Errorf("%q: %d, %t, want %d", text, got, ok, want)
+		}
+	}
+	for _, text := range []string{"", ".", "e5", "5e", "NaN", "Inf", "-1", "-0.5", "+1", "0x10", "1_000", "2,5", "1.2.3", "1e1.5", "4294967295.1", "1e10", "1e99999"} {
+		if got, ok := ParseUnits(text); ok {
+			t.Errorf("%q was read as %d", text, got)
+		}
+	}
+}
+
 func TestParseCost(t *testing.T) {
 	for text, want := range map[string]struct {
 		cost   uint32
@@ -29,6 +45,7 @@ func TestParseCost(t *testing.T) {
 		"7":                         {7, nil},
 		"1;tokens=2000":             {1, map[string]uint32{"tokens": 2000}},
 		"0; search = 1 ;tokens=0":   {0, map[string]uint32{"search": 1, "tokens": 0}},
+		"5.0;tokens=2.5":            {5, map[string]uint32{"tokens": 3}},
 		"tokens=5":                  {1, map[string]uint32{"tokens": 5}},
 		"2;input-tokens=4294967295": {2, map[string]uint32{"input-tokens": 1<<32 - 1}},
 	} {
@@ -38,8 +55,8 @@ func TestParseCost(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"": "whole number", "-1": "whole number", "1;2": "whole number", "1;": "whole number", "1,tokens=5": "small letter",
-		"1;tokens=": "whole number", "1;tokens=1.5": "whole number", "a=1;a=2": "twice", "1;requests=1": "requests", "1;sk_live_1=1": "small letter",
+		"": "positive number", "-1": "positive number", "1;2": "positive number", "1;": "positive number", "1,tokens=5": "small letter",
+		"1;tokens=": "positive number", "1;tokens=NaN": "positive number", "a=1;a=2": "twice", "1;requests=1": "requests", "1;sk_live_1=1": "small letter",
 		"a=1;b=1;c=1;d=1;e=1;f=1;g=1;h=1;i=1": "at most 8",
 	} {
 		if _, _, err := ParseCost(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "sk_live") {

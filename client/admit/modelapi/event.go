@@ -100,9 +100,9 @@ func (e *event) visit(t *token) {
 	case len(t.path) == 1:
 		e.visitTop(t)
 	case t.path[0] == "timings":
-		e.timings.set(t.name(0), t.integer())
+		e.timings.set(t.name(0), t.tokens())
 	case isImageUsage(t.path):
-		e.images.set(t.name(0), t.integer())
+		e.images.set(t.name(0), t.tokens())
 	case t.path[0] == "usage":
 		e.visitUsage(t, t.path[1:])
 	case t.path[1] == "usage" && slices.Contains([]string{"response", "message", "choices", "x_groq"}, t.path[0]):
@@ -158,12 +158,12 @@ func (e *event) visitUsage(t *token, path []string) {
 		e.iterations.hasMessage = e.iterations.hasMessage || !e.isCompaction
 		e.iteration, e.isCompaction = counts{}, false
 	case len(path) == 1:
-		e.usage.set(path[0], t.integer())
-		e.details.set(path[0], t.integer())
+		e.usage.set(path[0], t.tokens())
+		e.details.set(path[0], t.tokens())
 	case len(path) == 2 && (path[0] == "prompt_tokens_details" || path[0] == "input_tokens_details"):
-		e.details.set(path[1], t.integer())
+		e.details.set(path[1], t.tokens())
 	case len(path) == 2 && path[0] == "iterations":
-		e.iteration.set(path[1], t.integer())
+		e.iteration.set(path[1], t.tokens())
 		e.isCompaction = e.isCompaction || path[1] == "type" && string(t.text) == "compaction"
 	}
 }

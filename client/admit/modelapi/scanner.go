@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/overten/sluice/limiter/contract"
 )
 
 // Limits on what a scanner keeps.
@@ -64,6 +66,15 @@ func (t *token) integer() int64 {
 		return 0
 	}
 	return int64(min(max(n, -1), MaxTokens))
+}
+
+// tokens is integer for a reported number of tokens, of which a fraction is rounded up.
+func (t *token) tokens() int64 {
+	n := t.integer()
+	if units, ok := contract.ParseUnits(string(t.text)); ok && (t.isNumber() || decimal.Match(t.text)) {
+		n = max(n, min(int64(units), MaxTokens))
+	}
+	return n
 }
 
 // isTrue reports whether t is true, or something that lenient servers take for true.

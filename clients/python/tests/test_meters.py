@@ -1,6 +1,7 @@
 """Meters: before real nodes, in the fake, in the middlewares, and before a node that does not know them."""
 
 import asyncio
+from decimal import Decimal
 
 import flask
 import pytest
@@ -135,7 +136,7 @@ def test_a_reservation_whose_answer_was_lost(real, key, monkeypatch):
 
 @pytest.mark.parametrize(
     "meters",
-    [{"Tokens": 1}, {"": 1}, {"a\n": 1}, {"a" * 33: 1}, {"requests": 1}, {"a": -1}, {"a": 10**9 + 1}, {"a": 1.5}]
+    [{"Tokens": 1}, {"": 1}, {"a\n": 1}, {"a" * 33: 1}, {"requests": 1}, {"a": -1}, {"a": 10**9 + 1}, {"a": -0.5}]
     + [dict.fromkeys("abcdefghi", 1), "tokens", {1: 1}],
 )
 def test_wrong_meters_never_pass_in_an_outage(meters):
@@ -202,7 +203,14 @@ def test_a_denial_names_its_meter(real, key, units, message):
     assert refusal(caught.value).message == message
 
 
-@pytest.mark.parametrize("units", [True, 1.5, -1])
+@pytest.mark.parametrize(("reported", "units"), [(5.0, 5), (2.5, 3), (Decimal("0.01"), 1)])
+def test_reported_costs_are_rounded_up(reported: float | Decimal, units: int) -> None:
+    with FakeSyncSluice().run("k") as lease:
+        lease.cost, lease.meters = reported, {"tokens": reported}
+        assert (lease.cost, dict(lease.meters)) == (units, {"tokens": units})
+
+
+@pytest.mark.parametrize("units", [True, float("nan"), float("inf"), -0.5, -1])
 def test_wrong_units_name_their_meter(units):
     wrong = pytest.raises((SluiceError, TypeError), match="meters/tokens")
     with FakeSyncSluice().run("k") as lease, wrong:

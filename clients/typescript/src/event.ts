@@ -24,7 +24,7 @@ export class Counts {
   /** Takes the largest of each number. */
   constructor(usages: Fields[] = []) {
     for (const usage of usages) {
-      for (const kind of countKinds) this[kind] = Math.max(this[kind], ...countNames[kind].map(name => integerOf(usage[name])))
+      for (const kind of countKinds) this[kind] = Math.max(this[kind], ...countNames[kind].map(name => integerOf(usage[name], Math.ceil)))
     }
   }
 

@@ -25,9 +25,9 @@ export function stringOf(value: unknown): string {
  * Returns a whole number from -1 to maxCost, or 0 if the value is not a number. Servers that are
  * written in Python also accept a number in a string.
  */
-export function integerOf(value: unknown): number {
+export function integerOf(value: unknown, round: (n: number) => number = Math.trunc): number {
   const isNumber = typeof value === 'number' || /^-?\d+(\.\d+)?$/.test(stringOf(value))
-  return isNumber ? Math.trunc(Math.min(Math.max(Number(value), -1), maxCost)) || 0 : 0
+  return isNumber ? round(Math.min(Math.max(Number(value), -1), maxCost)) || 0 : 0
 }
 
 /** Reports whether a value is true, or something that lenient servers take for true. */

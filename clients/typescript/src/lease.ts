@@ -1,7 +1,7 @@
 import type { Decision } from './decision.js'
 import { SluiceError, type Failure } from './errors.js'
 import type { Meters } from './messages.js'
-import { checkCost, checkMeters, textOf, type Part } from './options.js'
+import { checkCost, checkMeters, textOf, wholeUnits, type Part } from './options.js'
 
 /** How a lease ends: it is settled, left to a worker, or refunded in full. */
 export type Ending = 'release' | 'detach' | 'giveBack'
@@ -50,14 +50,14 @@ export class Lease implements AsyncDisposable {
 
   /**
    * What the work has really cost, in units, to be settled at the release. Absent: what was taken stays counted, as it always
-   * does for a key of `also` that has a cost of its own.
+   * does for a key of `also` that has a cost of its own. A fraction is rounded up.
    */
   get cost(): number | undefined {
     return this.#cost
   }
 
   set cost(units: number | undefined) {
-    this.#cost = units === undefined ? undefined : checkCost('cost', units)
+    this.#cost = units === undefined ? undefined : checkCost('cost', wholeUnits(units))
   }
 
   /**
@@ -69,7 +69,7 @@ export class Lease implements AsyncDisposable {
   }
 
   set meters(used: Meters | undefined) {
-    this.#meters = checkMeters('meters', used)
+    this.#meters = checkMeters('meters', used, wholeUnits)
   }
 
   /**

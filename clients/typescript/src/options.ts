@@ -163,11 +163,16 @@ export function checkCost(field: string, units: number): number {
   return checkNumber(field, units, 0, maxCost)
 }
 
+/** Rounds a reported cost up. Leaves a value that is no valid cost as it is, for `checkCost` to reject. */
+export function wholeUnits(units: number): number {
+  return typeof units === 'number' && units > 0 ? Math.ceil(units) : units
+}
+
 /** Returns a copy of the meters, or undefined if there are none. An error does not repeat a wrong name: it may be a key. */
-export function checkMeters(field: string, meters: Meters | undefined): Meters | undefined {
+export function checkMeters(field: string, meters: Meters | undefined, round = (units: number): number => units): Meters | undefined {
   if (meters === undefined) return undefined
   if (Object.prototype.toString.call(meters) !== '[object Object]') throw wrong(field, 'must be an object, such as { tokens: 2000 }')
-  const all = Object.entries(meters)
+  const all = Object.entries(meters).map(([name, units]) => [name, round(units)] as const)
   if (all.length > 8) throw wrong(field, `names ${all.length} meters, may name 8`)
   for (const [name, units] of all) {
     if (!/^[a-z][a-z0-9-]{0,31}$/.test(name)) throw wrong(field, "a meter's name must be a small letter, followed by up to 31 small letters, digits and hyphens")

@@ -113,12 +113,20 @@ test('what only nodes know of meters', async t => {
   await limiter.run('a', () => {}) // the slot is free
 })
 
+test('reported costs are rounded up', async () => {
+  const lease = await new FakeSluice().acquire('key')
+  lease.cost = 2.5
+  lease.meters = { tokens: 0.01 }
+  assert.deepEqual([lease.cost, lease.meters], [3, { tokens: 1 }])
+  await lease.release()
+})
+
 test('wrong meters never fail open', async () => {
   const limiter = Object.assign(new FakeSluice({ fail: 'open', log: quiet }), { down: true })
   const nine = Object.fromEntries([...'abcdefghi'].map(name => [name, 1]))
   const isWrong = (error: Error) => error.name === 'SluiceError' && /meters/.test(error.message) && !error.message.includes('sk_live')
   const lease = await limiter.acquire('key')
-  for (const wrong of [{ sk_live_1: 1 }, { requests: 1 }, { ['a'.repeat(33)]: 1 }, { tokens: -1 }, { tokens: 0.5 }, { tokens: 2 ** 32 }, { tokens: undefined }, nine, new Map([['tokens', 1]]), [], 5, 'tokens', null]) {
+  for (const wrong of [{ sk_live_1: 1 }, { requests: 1 }, { ['a'.repeat(33)]: 1 }, { tokens: -1 }, { tokens: -0.5 }, { tokens: NaN }, { tokens: 2 ** 32 }, { tokens: undefined }, nine, new Map([['tokens', 1]]), [], 5, 'tokens', null]) {
     const meters = wrong as Meters
     await assert.rejects(limiter.check('key', { meters }), isWrong)
     await assert.rejects(limiter.acquire('key', { meters }), isWrong)

@@ -5,6 +5,8 @@ import re
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from decimal import Decimal
+from typing import cast
 
 from .errors import SluiceError
 from .outcome import Decision as Decision
@@ -107,6 +109,13 @@ def check_cost(pointer: str, cost: int) -> None:
         raise TypeError(f"{pointer[1:]} must be a whole number, not {cost!r}")
     if not 0 <= cost <= MAX_COST:
         raise SluiceError(f"{pointer}: is {cost}, must be from 0 to 1,000,000,000", "validation_error")
+
+
+def whole_units(units: float | Decimal) -> int:
+    """Rounds a reported cost up. Leaves a value that is no valid cost as it is, for `check_cost` to reject."""
+    if isinstance(units, (float, Decimal)) and math.isfinite(units) and units >= 0:
+        return math.ceil(units)
+    return cast(int, units)
 
 
 def check_meters(pointer: str, meters: Meters | None) -> dict[str, int]:

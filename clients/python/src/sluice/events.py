@@ -1,5 +1,6 @@
 """What one JSON object of a model's response says about tokens: an event of a stream, or a whole answer."""
 
+import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -120,7 +121,8 @@ def read_event(fields: Mapping[str, Any]) -> Event:
 def _counts(usages: list[Mapping[str, Any]]) -> Counts:
     if not usages:
         return Counts()
-    return Counts(*(max(0, *(integer(u.get(name)) for u in usages for name in names)) for names in _COUNT_NAMES))
+    reported = ((integer(usage.get(name), math.ceil) for usage in usages for name in names) for names in _COUNT_NAMES)
+    return Counts(*(max(0, *numbers) for numbers in reported))
 
 
 def _iterations(items: Iterable[Mapping[str, Any]]) -> Iterations:

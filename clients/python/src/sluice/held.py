@@ -5,10 +5,11 @@ import os
 import threading
 from collections.abc import Mapping
 from concurrent.futures import Future
+from decimal import Decimal
 from types import MappingProxyType
 from typing import Any
 
-from .decision import Decision, Meters, check_cost, check_meters
+from .decision import Decision, Meters, check_cost, check_meters, whole_units
 from .engine import Engine
 from .host import setup_error
 from .leases import Slot
@@ -37,12 +38,13 @@ class _Lease:
     def cost(self) -> int | None:
         """What the run really cost, in units. Set it before the end: what was taken too much is free again then.
 
-        A key of `also` that has a cost of its own keeps that cost.
+        A fraction is rounded up. A key of `also` that has a cost of its own keeps that cost.
         """
         return self._slots[0].cost if self._slots else None
 
     @cost.setter
-    def cost(self, units: int) -> None:
+    def cost(self, reported: float | Decimal) -> None:
+        units = whole_units(reported)
         check_cost("/cost", units)
         for slot in self._slots:
             if not slot.own_cost:
@@ -57,8 +59,9 @@ class _Lease:
         return MappingProxyType(self._slots[0].meters if self._slots else {})
 
     @meters.setter
-    def meters(self, used: Meters) -> None:
-        checked = check_meters("/meters", used)
+    def meters(self, used: Mapping[str, float | Decimal]) -> None:
+        rounded = {name: whole_units(units) for name, units in used.items()} if isinstance(used, Mapping) else used
+        checked = check_meters("/meters", rounded)
         for slot in self._slots:
             if not slot.own_meters:
                 slot.meters = checked

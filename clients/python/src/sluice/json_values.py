@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from .decision import MAX_COST
@@ -73,13 +73,13 @@ def is_number(value: object) -> bool:
     return isinstance(value, (int, float)) and not isinstance(value, bool)
 
 
-def integer(value: Any) -> int:
+def integer(value: Any, rounding: Callable[[float], int] = int) -> int:
     """Returns a number from -1 to MAX_COST, or 0 if the value is none. Many servers accept a number in a string."""
     if isinstance(value, str) and _DECIMAL.fullmatch(value):
         value = float(value)
     if not is_number(value) or value != value:  # NaN
         return 0
-    return int(min(max(value, -1), MAX_COST))
+    return rounding(min(max(value, -1), MAX_COST))
 
 
 def is_true(value: object) -> bool:

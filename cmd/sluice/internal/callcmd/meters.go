@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -28,20 +27,22 @@ func (m *meterUnits) addFlag(cmd *cobra.Command, usage string) {
 func (m *meterUnits) Set(text string) error {
 	first, _, _ := strings.Cut(text, ";")
 	_, units, _ := strings.Cut(first, "=")
-	if _, err := strconv.ParseUint(strings.TrimSpace(units), 10, 32); err != nil {
-		return cli.ValueError{Err: errors.New("must be a name and a whole number, as in tokens=2000")}
+	if _, ok := contract.ParseUnits(strings.TrimSpace(units)); !ok {
+		return cli.ValueError{Err: errors.New("must be a name and a number, as in tokens=2000")}
 	}
 	_, err := m.addCost(text)
 	return err
 }
 
-// addCost adds the meters in text, as "5;tokens=2000", to m, and returns the leading number, or 1 if there is none. text must
-// name at least one meter. It returns a cli.ValueError, and changes nothing, if text is malformed or names a meter that m has
-// already.
+// addCost adds the meters in text, as "5;tokens=2000", to m, and returns the leading number, or 1 if there is none. It returns a
+// cli.ValueError, and changes nothing, if text is malformed or names a meter that m has already.
 func (m *meterUnits) addCost(text string) (uint32, error) {
 	cost, more, err := contract.ParseCost(text)
 	if err != nil {
 		return 0, cli.ValueError{Err: err}
+	}
+	if more == nil {
+		return cost, nil
 	}
 	for name, units := range *m {
 		if _, twice := more[name]; twice {
@@ -76,12 +77,8 @@ type costValue struct {
 // malformed or names a meter that c.meters has already.
 func (c *costValue) Set(text string) (err error) {
 	first, _, _ := strings.Cut(text, ";")
-	if c.named = !strings.Contains(first, "="); strings.Contains(text, "=") {
-		c.units, err = c.meters.addCost(text)
-		return err
-	}
-	n, err := strconv.ParseUint(text, 0, 32)
-	c.units = uint32(n)
+	c.named = !strings.Contains(first, "=")
+	c.units, err = c.meters.addCost(text)
 	return err
 }
 

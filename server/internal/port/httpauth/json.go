@@ -97,7 +97,7 @@ func asJSON[M any, P message[M], R proto.Message](s *Server, kind metrics.Method
 			return
 		}
 		req := P(new(M))
-		if err := protojson.Unmarshal(body, req); err != nil {
+		if err := decodeJSON(body, req); err != nil {
 			contract.WriteError(w, *badJSON(body, req.ProtoReflect().Descriptor(), err))
 			return
 		}

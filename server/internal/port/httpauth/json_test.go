@@ -128,6 +128,26 @@ func TestBatchesInJSON(t *testing.T) {
 	}
 }
 
+func TestCostsInJSONAreRoundedUp(t *testing.T) {
+	r := start(t, nil)
+	for cost, want := range map[string]float64{"2.0": 2, "1.25": 2, "1e-05": 1} {
+		_, m := r.post("/v1/check", `{"cost": `+cost+`, "key": "`+cost+`"}`)
+		d, _ := m["decision"].(map[string]any)
+		if d == nil || d["limit"].(float64)-d["remaining"].(float64) != want {
+			t.Errorf("a cost of %s: %v, want %v units used", cost, m, want)
+		}
+	}
+	for body, want := range map[string]string{
+		`{"runs": [{"requestCost": 0.5, "meters": {"a": 9.5}, "x": 1}]}`: "line 1:54: an unknown field",
+		`{"runs": [{"request_cost": -0.5}]}`:                             "request_cost must be",
+		`{"runs": [{"ttl_ms": 1000.5}]}`:                                 "ttl_ms must be",
+	} {
+		if a, _ := r.post("/v1/acquire/all", body); !strings.Contains(a.body, want) {
+			t.Errorf("%s: %s, want %q", body, a.body, want)
+		}
+	}
+}
+
 func TestBadJSONIsExplainedWithoutRepeatingIt(t *testing.T) {
 	r := start(t, nil)
 	for body, want := range map[string]string{

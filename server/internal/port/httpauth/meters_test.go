@@ -46,7 +46,7 @@ func TestACostNamesMeters(t *testing.T) {
 	r.auth("?deny_status=403", "Authorization", "Bearer "+key, "X-Sluice-Cost", "1;tokens=40", "X-Sluice-Token", "").wants(t, 403, "", "X-RateLimit-Status", "503")
 
 	for cost, want := range map[string]string{
-		"1;tokens":            "X-Sluice-Cost: must be a whole number, which meters may follow",
+		"1;tokens":            "X-Sluice-Cost: must be 0 or a positive number, which meters may follow",
 		"1;" + key + "=1":     "X-Sluice-Cost: a meter's name must be",
 		"1;tokens=1,a=1":      "as in 1;tokens=2000;search=1",
 		"1;tokens=101":        "costs more than the tier's tokens limit",
