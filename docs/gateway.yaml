@@ -125,7 +125,8 @@ sync_ceiling: 300s
 #       large: {input: 10, cached_input: 1, output: 40, tiers: [pro]}
 #       small-*: {input: 0.1, output: 0.4}
 # The gateway multiplies each token by its price before counting it. Requests for
-# unlisted models are rejected. See "Model prices" in ai.md.
+# unlisted models are rejected, and so are surcharges without a price, such as
+# service_tier: {priority: 2}. See "Model prices" in ai.md.
 
 # Rules for particular paths. A request that matches no route needs a key, is open to
 # every tier, and counts as one request. Patterns use the syntax of Go's

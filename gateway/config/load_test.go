@@ -316,12 +316,16 @@ func TestMistakesInTheAllowance(t *testing.T) {
 func TestWrongPrices(t *testing.T) {
 	const model, route = "models: {a: {input: 1, output: 1}}\n", "routes: [{pattern: /, api: openai, %s}]"
 	for text, want := range map[string]string{
-		"models: {}":                          "models: must have 1 to",
-		"models: [a]":                         "models: must be a mapping",
-		"models: {a: 1}":                      "models.a: must be a mapping",
-		"models: {a: }":                       "models.a:",
-		"models: {a: {input: 1}}":             "models.a: output is required",
-		"models: {a: {input: -1, output: 1}}": "models.a.input: must be 0 or a positive decimal number",
+		"models: {}":     "models: must have 1 to",
+		"models: [a]":    "models: must be a mapping",
+		"models: {a: 1}": "models.a: must be a mapping",
+		"models: {a: }":  "models.a:",
+		"models: {a: {input: 1, output: 1, service_tier: 2}}":          "models.a.service_tier: must be a mapping from the option's values",
+		"models: {a: {input: 1, output: 1, speed: {fast: 0}}}":         "models.a.speed.fast: must be a factor above 0",
+		"models: {a: {input: 1, output: 1, speed: {fast: }}}":          "models.a.speed.fast: must be a factor above 0",
+		"models: {a: {input: 1, output: 1, tools: {maps: 1}}}":         "web_search",
+		"models: {a: {input: 1}}":                                      "models.a: output is required",
+		"models: {a: {input: -1, output: 1}}":                          "models.a.input: must be 0 or a positive decimal number",
 		"models: {a: {input: 1, output: 1, tiers: [gold]}}":            `models.a.tiers[0]: the policy has no tier "gold"`,
 		"models: {a: {input: 1, output: 1}, a: {input: 1, output: 1}}": "given twice",
 		"models: {a: {input: 1, output: 1}, A: {input: 1, output: 1}}": "only in case",

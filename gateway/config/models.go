@@ -39,7 +39,8 @@ func (d *decoder) models(f field) []Model {
 }
 
 func (d *decoder) model(name string, f field) Model {
-	m, ok := d.Mapping(f, "input", "cached_input", "cache_write", "output", "tiers", "meters")
+	m, ok := d.Mapping(f, "input", "cached_input", "cache_write", "output", "tiers", "meters",
+		"service_tier", "speed", "inference_geo", modelapi.CacheWrite1h, modelapi.Tools)
 	if !ok {
 		return Model{Name: name}
 	}
@@ -55,9 +56,47 @@ func (d *decoder) model(name string, f field) Model {
 			Input: input, CachedInput: d.weight(m.Get("cached_input"), input), CacheWrite: d.weight(m.Get("cache_write"), input),
 			Output: d.weight(m.Get("output"), 0),
 		},
-		Tiers:  d.texts(m.Get("tiers"), "must list at least one tier: omit the field to allow all tiers"),
-		Meters: d.modelMeters(m.Get("meters")),
+		Surcharges: d.surcharges(m),
+		Tiers:      d.texts(m.Get("tiers"), "must list at least one tier: omit the field to allow all tiers"),
+		Meters:     d.modelMeters(m.Get("meters")),
 	}
+}
+
+// surcharges returns the prices of surcharges in m, the entry of a model.
+func (d *decoder) surcharges(m yamlfile.Mapping) modelapi.SurchargePrices {
+	prices := modelapi.SurchargePrices{}
+	if f := m.Get(modelapi.CacheWrite1h); f.Given() {
+		prices[modelapi.Surcharge{Field: modelapi.CacheWrite1h}] = d.weight(f, 0)
+	}
+	tools, _ := d.Mapping(m.Get(modelapi.Tools), modelapi.ToolNames[:]...)
+	for _, name := range modelapi.ToolNames {
+		if f := tools.Get(name); f.Given() {
+			prices[modelapi.Surcharge{Field: modelapi.Tools, Value: name}] = d.weight(f, 0)
+		}
+	}
+	for _, option := range modelapi.Options {
+		f := m.Get(option)
+		if !d.Is(f, yaml.MappingNode, "a mapping from the option's values to price factors, such as {priority: 2} or {fast: 6}") {
+			continue
+		}
+		factors, _ := d.Mapping(f, namesIn(f)...)
+		for _, value := range namesIn(f) {
+			prices[modelapi.Surcharge{Field: option, Value: value}] = d.factor(factors.Get(value))
+		}
+	}
+	return prices
+}
+
+// factor returns the factor in f, or 1 if f is absent.
+func (d *decoder) factor(f field) modelapi.Weight {
+	if !f.Given() {
+		return modelapi.UnitWeight
+	}
+	factor, err := modelapi.ParseWeight(f.Value.Value)
+	if err != nil || factor == 0 {
+		d.Report(f, "must be a factor above 0, such as 2 or 0.5: write 1 if it doesn't change the price")
+	}
+	return factor
 }
 
 func (d *decoder) modelMeters(f field) (meters tokens.ModelMeters) {

@@ -66,6 +66,24 @@ func (a *Answer) Used() (uint32, Source) {
 // UsedByKind is like Used, but keeps the kinds of tokens apart. source is that of their total.
 // guessed says that the server reported only a total, which was divided by the prompt's estimate.
 func (a *Answer) UsedByKind() (tokens Usage, source Source, guessed bool) {
+	t := a.soFar()
+	// Some servers begin a response at once, and send white space until its JSON is ready.
+	if a.interrupted() && !t.call.failed && !t.stream && a.scanner.depth == 0 && !a.scanner.closed {
+		return Usage{Input: t.request.Prompt}, Estimated, false
+	}
+	tokens, source = t.used()
+	return tokens, source, t.guessed || t.call.guessesKinds(t.request)
+}
+
+// Extras returns what the response has reported about surcharges so far.
+func (a *Answer) Extras() Extras {
+	t := a.soFar()
+	tokens, _ := t.current()
+	return t.extras.plus(t.call.surcharged(t.request, tokens))
+}
+
+// soFar returns the tally as it would be if the response ended here.
+func (a *Answer) soFar() tally {
 	t := a.tally
 	if a.event != (event{}) {
 		t.add(&a.event)
@@ -73,12 +91,7 @@ func (a *Answer) UsedByKind() (tokens Usage, source Source, guessed bool) {
 	if a.interrupted() && !a.canceled() && (t.stream || !a.scanner.closed && !t.call.hasReport()) {
 		t.call.failed = true
 	}
-	// Some servers begin a response at once, and send white space until its JSON is ready.
-	if a.interrupted() && !t.call.failed && !t.stream && a.scanner.depth == 0 && !a.scanner.closed {
-		return Usage{Input: t.request.Prompt}, Estimated, false
-	}
-	tokens, source = t.used()
-	return tokens, source, t.guessed || t.call.guessesKinds(t.request)
+	return t
 }
 
 // Seen returns an estimate from the known prompt and the output so far, for an Unknown answer.

@@ -19,6 +19,7 @@ type call struct {
 	details    cacheShare // the latest too
 	iterations iterations
 	images     Usage
+	extras     extrasReport
 	running    bool // usage has come with the output of an unfinished choice
 	summarized bool // usage has come in an event that is about no single choice
 	hasTimings bool // the server is llama.cpp
@@ -68,6 +69,7 @@ func (c *call) add(e *event, stream bool) {
 		c.id = e.id
 	}
 	c.callsTool = c.callsTool || e.callsTool
+	c.extras.add(e)
 	if images := e.images.byKind(); images.sum() > c.images.sum() {
 		c.images = images
 	}
@@ -195,11 +197,12 @@ type tally struct {
 	request Request
 	stream  bool
 
-	call      call  // the current one
-	calls     int   // how many came before it
-	earlier   Usage // their tokens
-	estimated bool  // some of those are estimated
-	guessed   bool  // the kinds of some are a guess
+	call      call   // the current one
+	calls     int    // how many came before it
+	earlier   Usage  // their tokens
+	extras    Extras // and their extras
+	estimated bool   // some of those are estimated
+	guessed   bool   // the kinds of some are a guess
 }
 
 func (t *tally) add(e *event) {
@@ -213,6 +216,7 @@ func (t *tally) nextCall() {
 	if tokens, source := t.current(); source != Unknown {
 		t.calls++
 		t.earlier = t.earlier.plus(tokens)
+		t.extras = t.extras.plus(t.call.surcharged(t.request, tokens))
 		t.guessed = t.guessed || t.call.guessesKinds(t.request)
 		t.estimated = t.estimated || source == Estimated
 	}

@@ -80,6 +80,7 @@ type event struct {
 	details              cacheShare // of the usage's prompt, in OpenAI's formats
 	iterations           iterations
 	images               counts // of images, which OpenAI reports apart from the usage
+	extras               extrasReport
 
 	isChunk          bool  // it has the member "choices", even if that is empty
 	callsTool        bool  // a choice ends with a tool call
@@ -93,6 +94,7 @@ type event struct {
 
 // visit notes the next token of the event.
 func (e *event) visit(t *token) {
+	e.extras.visit(t)
 	switch {
 	case len(t.path) == 0:
 		e.done = e.done || string(t.text) == "DONE" // to the scanner, [DONE] is an array

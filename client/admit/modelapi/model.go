@@ -20,7 +20,7 @@ import (
 // MaxModelName is the length of the longest name of a model, in bytes.
 const MaxModelName = 256
 
-// A ModelError says why the model of a request is not certain.
+// A ModelError says why the model of a request, or its price, is not certain.
 type ModelError struct {
 	Message string // for the API's client; it may quote a short part of the request
 }
@@ -105,14 +105,7 @@ func namesOtherModel(value []byte, model string) bool {
 	if value[0] == '"' { // a lenient server may parse the string as JSON
 		return true
 	}
-	objects := slices.Values([][]byte{value})
-	if value[0] == '[' {
-		objects = elements(value)
-	}
-	for object := range objects {
-		if object[0] != '{' {
-			continue
-		}
+	for object := range objectsIn(value) {
 		for name, v := range members(object) {
 			if selectsModel(looseName(unquote(name))) && !isEmptyValue(v) && (v[0] != '"' || unquote(v) != model) {
 				return true
@@ -221,6 +214,21 @@ func elements(array []byte) iter.Seq[[]byte] {
 				return
 			}
 			at = skip(array, end)
+		}
+	}
+}
+
+// objectsIn yields the objects in a valid JSON array, or the value itself if it is an object.
+func objectsIn(value []byte) iter.Seq[[]byte] {
+	values := slices.Values([][]byte{value})
+	if value[0] == '[' {
+		values = elements(value)
+	}
+	return func(yield func([]byte) bool) {
+		for v := range values {
+			if v[0] == '{' && !yield(v) {
+				return
+			}
 		}
 	}
 }

@@ -46,31 +46,52 @@ func (w Weight) String() string {
 	return strings.TrimSuffix(strings.TrimRight(s, "0"), ".")
 }
 
-// A Price has a weight for each kind of token in a [Usage].
-type Price struct{ Input, CachedInput, CacheWrite, Output Weight }
+// A Price has a weight for each kind of token in a [Usage], and for the [Extras].
+type Price struct {
+	Input, CachedInput, CacheWrite, Output Weight
+
+	// [SurchargePrices.Apply] sets these.
+	CacheWrite1h Weight
+	ToolCall     [len(ToolNames)]Weight
+}
 
 // PlainPrice returns the price at which each token is one unit.
-func PlainPrice() Price { return Price{UnitWeight, UnitWeight, UnitWeight, UnitWeight} }
+func PlainPrice() Price {
+	return Price{Input: UnitWeight, CachedInput: UnitWeight, CacheWrite: UnitWeight, Output: UnitWeight, CacheWrite1h: UnitWeight}
+}
 
-// Units returns what u costs. The total is rounded up once, and is MaxTokens at most.
-func (p Price) Units(u Usage) uint32 {
-	tokens := [...]uint32{u.Input, u.CachedInput, u.CacheWrite, u.Output}
+// Units returns what u costs with the extras x. The total is rounded up once, and is MaxTokens at most.
+func (p Price) Units(u Usage, x Extras) uint32 {
 	var sum Weight
-	for i, weight := range [...]Weight{p.Input, p.CachedInput, p.CacheWrite, p.Output} {
-		overflow, cost := bits.Mul64(uint64(tokens[i]), uint64(weight))
+	add := func(n uint32, weight Weight) {
+		overflow, cost := bits.Mul64(uint64(n), uint64(weight))
 		if overflow != 0 || Weight(cost) > MaxWeight-sum {
-			return MaxTokens
+			sum = MaxWeight
+		} else {
+			sum += Weight(cost)
 		}
-		sum += Weight(cost)
+	}
+	written1h := min(x.CacheWrite1h, u.CacheWrite)
+	add(u.Input, p.Input)
+	add(u.CachedInput, p.CachedInput)
+	add(u.CacheWrite-written1h, p.CacheWrite)
+	add(written1h, p.CacheWrite1h)
+	add(u.Output, p.Output)
+	for i, calls := range x.ToolCalls {
+		add(calls, p.ToolCall[i])
 	}
 	return uint32((sum + UnitWeight - 1) / UnitWeight)
 }
 
 // Need is like [Request.Need], but in units. maxAnswer is still in tokens. The whole prompt counts
-// as input, because only the response says how much of it was cached.
+// as input, because only the response says how much of it was cached. Each tool counts as one call.
 func (p Price) Need(r Request, maxAnswer uint32) Need {
-	prompt := p.Units(Usage{Input: r.KnownPrompt})
-	return Need{Prompt: prompt, Answers: p.Units(Usage{Input: r.Prompt, Output: bounded(r.answerTokens(maxAnswer))}) - prompt}
+	var x Extras
+	for i := range x.ToolCalls {
+		x.ToolCalls[i] = 1
+	}
+	prompt := p.Units(Usage{Input: r.KnownPrompt}, Extras{})
+	return Need{Prompt: prompt, Answers: p.Units(Usage{Input: r.Prompt, Output: bounded(r.answerTokens(maxAnswer))}, x) - prompt}
 }
 
 // InputTokens returns how many input tokens the units pay for, but MaxTokens at most.

@@ -27,10 +27,10 @@ func TestParseWeight(t *testing.T) {
 
 func TestUnitsAreExact(t *testing.T) {
 	const tenth = UnitWeight / 10
-	if got := (Price{Input: tenth}).Units(Usage{Input: 30}); got != 3 {
+	if got := (Price{Input: tenth}).Units(Usage{Input: 30}, Extras{}); got != 3 {
 		t.Errorf("30 tokens at 0.1 are %d units", got)
 	}
-	if got := (Price{tenth, tenth, tenth, tenth}).Units(Usage{1, 1, 1, 1}); got != 1 {
+	if got := (Price{Input: tenth, CachedInput: tenth, CacheWrite: tenth, Output: tenth}).Units(Usage{1, 1, 1, 1}, Extras{}); got != 1 {
 		t.Errorf("four kinds at 0.1 are %d units, want one rounding", got)
 	}
 	random := rand.New(rand.NewPCG(1, 2))
@@ -53,8 +53,9 @@ func TestUnitsAreExact(t *testing.T) {
 			want.SetInt64(MaxTokens)
 			saturated++
 		}
-		price, usage := Price{weights[0], weights[1], weights[2], weights[3]}, Usage{tokens[0], tokens[1], tokens[2], tokens[3]}
-		if got := price.Units(usage); int64(got) != want.Int64() {
+		price := Price{Input: weights[0], CachedInput: weights[1], CacheWrite: weights[2], Output: weights[3]}
+		usage := Usage{tokens[0], tokens[1], tokens[2], tokens[3]}
+		if got := price.Units(usage, Extras{}); int64(got) != want.Int64() {
 			t.Fatalf("%+v at %+v is %d units, want %v", usage, price, got, want)
 		}
 	}

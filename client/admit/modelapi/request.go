@@ -3,6 +3,7 @@ package modelapi
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -37,6 +38,9 @@ type Request struct {
 	Stream     bool   // it asks for server-sent events
 	LacksUsage bool   // it asks for a stream of chat or completions without usage: see [AskForUsage]
 	Deferred   bool   // the model goes on after the response, so the response has no usage
+
+	CachesFor1h bool // it asks to cache a part of its prompt for an hour
+	SearchesWeb bool // it has web_search_options, whose one search the response doesn't report
 }
 
 // Need returns the tokens to reserve for r. Unless maxAnswer is 0, it caps those for each answer.
@@ -93,6 +97,7 @@ type requestParser struct {
 	hasInput, hasBatch bool
 
 	stream, asksForUsage, deferred bool
+	cachesFor1h, searchesWeb       bool
 }
 
 func (p *requestParser) visit(t *token) {
@@ -100,7 +105,10 @@ func (p *requestParser) visit(t *token) {
 		return
 	}
 	field := t.path[0]
+	p.cachesFor1h = p.cachesFor1h || isCacheFor1h(t)
 	switch {
+	case t.depth == 1 && t.kind == objectStart && field == "web_search_options":
+		p.searchesWeb = true
 	case t.depth == 1 && t.kind == memberName:
 		p.hasInput = p.hasInput || field == "input"
 		p.hasBatch = p.hasBatch || field == "input_file_id" || field == "requests"
@@ -117,6 +125,12 @@ func (p *requestParser) visit(t *token) {
 	case t.depth == 2 && field == "stream_options" && t.name(0) == "include_usage":
 		p.asksForUsage = t.isTrue()
 	}
+}
+
+// isCacheFor1h reports whether t is the "1h" in a cache_control. The input of a tool is only data.
+func isCacheFor1h(t *token) bool {
+	return string(t.text) == "1h" && strings.EqualFold(t.name(0), "ttl") && looseName(t.name(1)) == "cachecontrol" &&
+		!slices.Contains(t.path[1:], "input")
 }
 
 func (p *requestParser) setting(field string, t *token) {
@@ -158,7 +172,7 @@ func (p *requestParser) request(urlPath string) Request {
 	parent, endpoint := lastSegments(urlPath)
 	r := Request{
 		AnswerLength: uint32(cmp.Or(p.longest, defaultAnswer)), PerPrompt: uint32(max(p.n, 1)),
-		Model: p.model, Stream: p.stream,
+		Model: p.model, Stream: p.stream, CachesFor1h: p.cachesFor1h, SearchesWeb: p.searchesWeb,
 		LacksUsage: p.stream && endpoint == "completions" && !p.asksForUsage,
 		Deferred:   p.deferred || endpoint == "batches" && (p.hasBatch || parent == "v1" || parent == "messages"),
 	}

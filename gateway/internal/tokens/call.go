@@ -50,11 +50,15 @@ type Call struct {
 	price    modelapi.Price // of route.Meter
 	limits   ModelMeters
 
+	entry      *Model               // in the price list; nil without one
+	surcharges []modelapi.Surcharge // that the request asks for
+
 	addedUsage bool             // the gateway asked for the usage of a stream, which the client must not see
 	answer     *modelapi.Answer // nil until a successful response has begun
 
 	// Set by Count.
 	used   modelapi.Usage
+	extras modelapi.Extras
 	source modelapi.Source // of used; "": the model has done nothing
 }
 

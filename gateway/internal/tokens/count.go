@@ -46,7 +46,7 @@ func (c *Call) Count(ticket *admit.Ticket, end Ending) {
 		c.warn("the upstream's response did not report token usage, so the reserved tokens stay counted", "route", c.route.Pattern)
 	}
 	for m := range c.meters {
-		units := m.price.Units(c.used)
+		units := m.price.Units(c.used, c.extras)
 		if c.source == modelapi.Unknown {
 			units, _ = ticket.Reserved(m.name)
 		} else {
@@ -66,6 +66,9 @@ func (c *Call) findUsage(ticket *admit.Ticket, end Ending) {
 			c.answer.Fail()
 		}
 		c.used, c.source, guessed = c.answer.UsedByKind()
+		if c.extras = c.answer.Extras(); c.entry != nil {
+			c.price = c.entry.Surcharges.Apply(c.entry.Price, c.entry.Surcharges.Served(c.surcharges, c.extras))
+		}
 	case end.Abandoned:
 		c.used, c.source = modelapi.Usage{Input: c.estimateWithin(ticket).Prompt}, modelapi.Estimated
 	}
@@ -81,6 +84,7 @@ type Report struct {
 	Tokens         *modelapi.Usage `json:"tokens,omitempty"`          // nil: none were used, or they are unknown
 	WeightedTokens *uint32         `json:"weighted_tokens,omitempty"` // nil without Tokens or a price list
 	Estimated      bool            `json:"estimated"`
+	modelapi.Extras
 }
 
 // Report returns the call's model, even if the call was rejected, and what Count has found.
@@ -89,9 +93,9 @@ func (c *Call) Report() Report {
 	if c.source == "" || c.source == modelapi.Unknown {
 		return r
 	}
-	r.Tokens = &c.used
+	r.Tokens, r.Extras = &c.used, c.extras
 	if c.route.Prices != nil {
-		r.WeightedTokens = new(c.price.Units(c.used))
+		r.WeightedTokens = new(c.price.Units(c.used, c.extras))
 	}
 	return r
 }

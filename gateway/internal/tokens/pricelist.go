@@ -15,6 +15,8 @@ type Model struct {
 	// Name is that of a model, or a pattern in which each * stands for any text.
 	Name  string
 	Price modelapi.Price
+	// Surcharges that need a price are rejected unless they have one here.
+	Surcharges modelapi.SurchargePrices
 	// Tiers that may use the model. Empty: all.
 	Tiers  []string
 	Meters ModelMeters

@@ -32,9 +32,38 @@ func (c *Call) findPrice(r *http.Request, sent, body []byte, whole bool) *contra
 		return &contract.Error{Code: contract.Forbidden, Message: fmt.Sprintf(
 			"The tier of %s may not use the model %s. %s", c.caller.TierOwner, c.quoteModel(), prices.advice(tier))}
 	default:
-		c.price, c.limits = m.Price, m.Meters
-		return nil
+		return c.applyPrices(m, body)
 	}
+}
+
+// applyPrices gives c the prices of m, or returns the error for the client if the request asks for a
+// surcharge that has no price.
+func (c *Call) applyPrices(m *Model, body []byte) *contract.Error {
+	surcharges, e := modelapi.SurchargesOf(body, c.estimate)
+	if e != nil {
+		return invalidRequest(e.Message)
+	}
+	for _, s := range surcharges {
+		if _, priced := m.Surcharges[s]; !priced && s.NeedsPrice() {
+			c.warn("rejected a request that asks for a surcharge without a price: to sell it, add this field to the model's entry in models",
+				"model", m.Name, "field", s.Field)
+			return invalidRequest(fmt.Sprintf("The model %s is not available with %s. Please remove that from the request.", c.quoteModel(), c.describe(s)))
+		}
+	}
+	c.entry, c.surcharges = m, surcharges
+	c.price, c.limits = m.Surcharges.Apply(m.Price, surcharges), m.Meters
+	return nil
+}
+
+// describe returns s as the API's client knows it.
+func (c *Call) describe(s modelapi.Surcharge) string {
+	switch s.Field {
+	case modelapi.CacheWrite1h:
+		return `the ttl "1h" in cache_control`
+	case modelapi.Tools:
+		return "the tool " + s.Value
+	}
+	return "the " + s.Field + " " + modelapi.Quote(c.caller.Redact(s.Value))
 }
 
 func (c *Call) quoteModel() string { return modelapi.Quote(c.caller.Redact(c.model)) }

@@ -59,7 +59,9 @@ const accessLogHelp = `Each line of the --access-log has those of the following 
   would_deny_subject  in a dry run, whose limit it was: key, organization or also
   model               the AI model that the client requested
   tokens              the input, cached input, cache write and output tokens, which don't overlap
-  weighted_tokens     the tokens multiplied by the model's prices
+  cache_write_1h      how many of the tokens in cache_write are cached for an hour
+  tool_calls          the calls of the provider's own tools, such as web_search
+  weighted_tokens     the tokens and tool calls multiplied by the model's prices
   estimated           true if any of the charged tokens are the gateway's estimate
   admitted            when the nodes allowed the request
   units               how much the request used of the key's requests and of each meter

@@ -226,6 +226,9 @@ func priceTable(models []config.Model) string {
 		if names := m.Meters.Names(); len(names) > 0 {
 			who += "; also counts in " + strings.Join(names, " and ")
 		}
+		if len(m.Surcharges) > 0 {
+			who += "; surcharges: " + m.Surcharges.String()
+		}
 		rows = append(rows, []string{m.Name, p.Input.String(), p.CachedInput.String(), p.CacheWrite.String(), p.Output.String(), who})
 	}
 	return cli.Table("", rows)
