@@ -9,6 +9,17 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
+func TestPreflightWithAKeyInItsQueryCostsNothing(t *testing.T) {
+	limiter := clienttest.New(t)
+	r := request(http.MethodOptions)
+	r.URL.RawQuery = "key=abc"
+	r.Header = http.Header{"Origin": {"https://app.example"}, "Access-Control-Request-Method": {"PUT"}}
+	w := serve(limited(t, limiter.Client(), httplimit.Config{KeyFrom: []httplimit.KeySource{httplimit.FromQuery("key")}}, nil), r)
+	if asked := limiter.Requests(); w.Code != http.StatusUnauthorized || len(asked) > 0 {
+		t.Errorf("status %d after the calls %+v", w.Code, asked)
+	}
+}
+
 func TestBearer(t *testing.T) {
 	for name, test := range map[string]struct {
 		prefixes []string

@@ -17,7 +17,7 @@ type KeySource struct{ source keysource.Source }
 // FromBearer reads the key from "Authorization: Bearer KEY".
 func FromBearer() KeySource { return KeySource{keysource.Bearer()} }
 
-// FromScheme reads the key from "Authorization: SCHEME KEY", with the scheme in any case.
+// FromScheme reads the key from "Authorization: SCHEME KEY" or `SCHEME token="KEY"`, with the scheme in any case.
 func FromScheme(scheme string) KeySource { return from(keysource.Scheme, scheme) }
 
 // FromBasicUser reads the key from the user name of basic authentication.
@@ -72,7 +72,11 @@ func (f *keyFinder) key(r *http.Request) (key, tier string, err error) {
 	peer, _ := netip.ParseAddrPort(r.RemoteAddr)
 	trusted := slices.ContainsFunc(f.proxies, func(p netip.Prefix) bool { return p.Contains(peer.Addr().Unmap().WithZone("")) })
 	f.sources.RemoveForged(r.Header, trusted)
-	found := f.sources.Find(keysource.Request{Header: r.Header, RawQuery: r.URL.RawQuery, Trusted: trusted}, f.prefixes)
+	places := keysource.Request{Header: r.Header, RawQuery: r.URL.RawQuery, Trusted: trusted}
+	if keysource.IsPreflight(r) { // the customer must not pay for it, and the handler might serve it like a GET
+		places = keysource.Request{Header: r.Header}
+	}
+	found := f.sources.Find(places, f.prefixes)
 	if found.Text == "" {
 		return "", "", contract.Error{Code: contract.InvalidAPIKey}
 	}

@@ -27,6 +27,8 @@ func followsContract(t *testing.T, g *gateway) {
 		g.send(t, "GET", "/api/items", none, "").says(t, 401, noSuchKey, "Content-Type", "application/json", "Retry-After", "",
 			"WWW-Authenticate", `Bearer realm="api"`, "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "2")
 	}
+	usersToken := "Bearer " + strings.Repeat("eyJ.", 100)
+	g.send(t, "GET", "/api/items", "", "", "Authorization", usersToken, "X-Api-Key", key).wants(t, 429)
 	g.send(t, "GET", "/api/items", suspended, "").says(t, 403, forbidden, "Content-Type", "application/json")
 }
 

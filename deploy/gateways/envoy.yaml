@@ -282,6 +282,7 @@ static_resources:
                                   # which can't be a real key.
                                   text: |
                                     'authorization' in request.headers && request.headers.authorization.matches(r'(?i)^[\s\x85\pZ]*bearer[\s\x85\pZ]')
+                                      && !(size(request.headers.authorization) > 263 && request.headers.authorization.matches(r'^\w+ [\w.~+/=-]+$'))
                                       ? (request.headers.authorization.matches(r'^\W*\w+[\s\x85\pZ]+[!-+\--~]+[\s\x85\pZ]*$')
                                           && size(re.extract(request.headers.authorization, r'([!-~]+)[^!-~]*$', r'\1')) <= 256
                                           && (!('x-api-key' in request.headers) || request.headers['x-api-key'] == ''

@@ -2,6 +2,7 @@ package contract
 
 import (
 	"net/http"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -32,10 +33,11 @@ func ValidAPIKey(key string) bool {
 // APIKey returns the API key of a request whose headers Authorization and X-Api-Key have the given values. In
 // Authorization it follows "Bearer ". It returns "" if there is no key, if it is not valid, or if the two
 // headers have different keys: another server might read the other one. Answer these with InvalidAPIKey.
+// It ignores a bearer token that is too long to be a key, such as a user's JWT.
 func APIKey(authorization, apiKey string) string {
 	shown := bearer(authorization)
 	switch {
-	case shown == "":
+	case shown == "" || isLongToken(shown):
 		shown = apiKey
 	case apiKey != "" && apiKey != shown:
 		return ""
@@ -62,26 +64,26 @@ func bearer(authorization string) string {
 
 // KeyOf returns the API key in the headers of a request, or "" if there is none. The key is a bearer token in
 // Authorization, or the value of X-Api-Key. It must begin with one of the prefixes, if any are given,
-// continue after it, and have 1 to 256 of the characters that a bearer token may have: A-Z, a-z, 0-9 and
-// -._~+/=
+// continue after it, be [WellFormedKey], and have no comma, because that may join two headers.
 //
-// It ignores values without such a prefix. But it returns "" for two Authorization headers, for two different
-// keys, and for a key with other characters: the API behind might read another key than this.
+// It ignores values without such a prefix. Without prefixes, it ignores a token that is too long to be a
+// key, such as a user's JWT. But it returns "" for two Authorization headers, for two different keys, and
+// for a malformed key: the API behind might read another key than this.
 func KeyOf(h http.Header, prefixes ...string) string {
 	if len(h["Authorization"]) > 1 {
 		return ""
 	}
 	shown := apiKeyHeaders(h)
 	for _, value := range h["Authorization"] {
-		shown = append(shown, bearer(value))
+		shown = append(shown, TokenIn(bearer(value)))
 	}
 	var key string
 	for _, s := range shown {
 		prefix, ok := prefixOf(s, prefixes)
 		switch {
-		case s == "" || !ok:
+		case s == "" || !ok || prefix == "" && isLongToken(s):
 			continue
-		case len(s) == len(prefix) || len(s) > maxAPIKey || strings.ContainsFunc(s, notOfToken), key != "" && key != s:
+		case len(s) == len(prefix) || !WellFormedKey(s) || strings.Contains(s, ","), key != "" && key != s:
 			return ""
 		}
 		key = s
@@ -89,8 +91,38 @@ func KeyOf(h http.Header, prefixes ...string) string {
 	return key
 }
 
+// WellFormedKey reports whether a client may send s as its API key: it has 1 to 256 visible ASCII characters,
+// and doesn't begin with "ip:" as the keys of addresses do. Sluice's other internal keys have a space.
+func WellFormedKey(s string) bool {
+	isInvisible := func(c rune) bool { return c <= ' ' || c > '~' }
+	return s != "" && len(s) <= maxAPIKey && !strings.ContainsFunc(s, isInvisible) && !strings.HasPrefix(s, "ip:")
+}
+
+// isLongToken reports whether s is a bearer token that is too long to be a key. It has no character at
+// which an API might cut a key out of it.
+func isLongToken(s string) bool { return len(s) > maxAPIKey && !strings.ContainsFunc(s, notOfToken) }
+
+var (
+	tokenParameters = regexp.MustCompile(`^(?i:token)\s*=\s*(?:"([^"]+)"|([^\s",;]+))((?:\s*[,;]\s*[\w-]+\s*=\s*(?:"[^"]*"|[^\s",;]*))*)$`)
+	secondToken     = regexp.MustCompile(`(?i)[,;]\s*token\s*=`)
+)
+
+// TokenIn returns the key in what follows the scheme of an Authorization header. That is credentials
+// itself, unless they are parameters that begin with token="KEY" or token=KEY, as Rails writes them.
+func TokenIn(credentials string) string {
+	const name = "token"
+	if len(credentials) <= len(name) || !strings.EqualFold(credentials[:len(name)], name) {
+		return credentials
+	}
+	m := tokenParameters.FindStringSubmatch(credentials)
+	if m == nil || secondToken.MatchString(m[3]) {
+		return credentials
+	}
+	return m[1] + m[2]
+}
+
 // Credentials returns every word in the headers Authorization and X-Api-Key, whether it is a key or not,
-// without the scheme. None of them may reach a log.
+// without the scheme, and the result of [TokenIn]. None of them may reach a log.
 func Credentials(h http.Header) []string {
 	var all []string
 	for _, value := range h["Authorization"] {
@@ -99,6 +131,9 @@ func Credentials(h http.Header) []string {
 			fields = fields[1:]
 		}
 		all = append(all, fields...)
+		if credentials := strings.Join(fields, " "); TokenIn(credentials) != credentials {
+			all = append(all, TokenIn(credentials))
+		}
 	}
 	for _, value := range apiKeyHeaders(h) {
 		all = append(all, strings.Fields(value)...)

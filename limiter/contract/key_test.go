@@ -2,11 +2,13 @@ package contract_test
 
 import (
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 func TestAPIKey(t *testing.T) {
@@ -30,7 +32,8 @@ func TestAPIKey(t *testing.T) {
 		{"", "", ""},
 		{"", long, long},
 		{"", long + "k", ""},
-		{"Bearer " + long + "k", "sk_live_1", ""}, // one that is wrong is not passed over
+		{"Bearer " + long + "k", "sk_live_1", "sk_live_1"}, // a user's token
+		{"Bearer sk_live_2;" + long, "sk_live_1", ""},      // an API might cut a key out of it
 		{"", "caf\xe9", ""},
 		{"Bearer caf\xe9", "", ""},
 		{"", "schlüssel", "schlüssel"},
@@ -74,10 +77,42 @@ func TestKeyOf(t *testing.T) {
 		{"two keys, one malformed", sk, http.Header{"Authorization": {"Bearer sk_live_a"}, "X-Api-Key": {"sk_live_b,c"}}, ""},
 		{"beside a token of a user", sk, http.Header{"Authorization": {"Bearer eyJ"}, "X-Api-Key": {"sk_live_a"}}, "sk_live_a"},
 		{"beside another header's use", sk, http.Header{"Authorization": {"Bearer sk_live_a"}, "X-Api-Key": {"map-tiles"}}, "sk_live_a"},
+		{"punctuation", nil, http.Header{"X-Api-Key": {`279a:fx|!"#$%&'()*;<>?@[\]^{}`}}, `279a:fx|!"#$%&'()*;<>?@[\]^{}`},
+		{"any, beside a long token", nil, http.Header{"Authorization": {"Bearer " + long + "x"}, "X-Api-Key": {"b"}}, "b"},
+		{"any, beside a long list", nil, http.Header{"Authorization": {"Bearer a," + long}, "X-Api-Key": {"b"}}, ""},
+		{"a parameter", sk, http.Header{"Authorization": {`Bearer token="sk_live_a"`}}, "sk_live_a"},
 		{"any, two", nil, http.Header{"Authorization": {"Bearer a"}, "X-Api-Key": {"b"}}, ""},
 	} {
 		if got := contract.KeyOf(c.headers, c.prefixes...); got != c.want {
 			t.Errorf("%s: key is %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestNoClientCanSendAnInternalKey(t *testing.T) {
+	for _, key := range []string{
+		keyname.AddressKey(netip.MustParseAddr("192.0.2.1")), keyname.AddressKey(netip.IPv6Loopback()), keyname.AddressKey(netip.Addr{}),
+		keyname.OrganizationKey("org_17"), keyname.UnverifiedKey("abc"), keyname.NewItem("item").Value("7").Key(),
+	} {
+		for _, h := range []http.Header{{"X-Api-Key": {key}}, {"Authorization": {`Bearer token="` + key + `"`}}} {
+			if got := contract.KeyOf(h); got != "" {
+				t.Errorf("%v has the key %q", h, got)
+			}
+		}
+	}
+}
+
+func TestTokenIn(t *testing.T) {
+	for credentials, want := range map[string]string{
+		`token="abc"`: "abc", "token=abc": "abc", "token=ab==": "ab==", `TOKEN = "a;b"`: "a;b", `token="abc", nonce="d,e"; n=1`: "abc",
+	} {
+		if got := contract.TokenIn(credentials); got != want {
+			t.Errorf("%s: %q, want %q", credentials, got, want)
+		}
+	}
+	for _, other := range []string{"", "abc", "token", "token=", "tokens=a", `token="a`, "token=a, token=b", "token=a,Bearer b", "a, token=b"} {
+		if got := contract.TokenIn(other); got != other {
+			t.Errorf("%s: %q", other, got)
 		}
 	}
 }

@@ -12,23 +12,43 @@ import (
 	"github.com/overten/sluice/limiter/keyname"
 )
 
-// Candidates returns up to two different well-formed keys that an API might read from r, although
-// [List.Find] finds none. It reads past malformed values, and splits a value at spaces and commas,
-// as some APIs do.
+// MaxCandidates is how many keys [List.Candidates] returns at most.
+const MaxCandidates = 8
+
+// Candidates returns the different well-formed keys that an API might read from r, although [List.Find]
+// finds none. It reads past malformed values, and splits a value at spaces, commas, semicolons and
+// quotes, as some APIs do.
 func (l List) Candidates(r Request, prefixes []string) (keys []Key) {
-	if len(l) == 0 {
-		l = List{Bearer(), {Header, "X-Api-Key"}}
-	}
-	for _, s := range l {
+	for _, s := range l.orDefault() {
 		for _, key := range s.candidates(r, prefixes) {
-			if len(keys) == 0 {
+			if !slices.ContainsFunc(keys, func(k Key) bool { return k.Text == key.Text }) {
 				keys = append(keys, key)
-			} else if key.Text != keys[0].Text {
-				return append(keys, key)
+			}
+			if len(keys) == MaxCandidates {
+				return keys
 			}
 		}
 	}
 	return keys
+}
+
+// Values returns the different values that the client has sent in the sources, if they are
+// [contract.WellFormedKey] and have one of the prefixes. Unlike a result of [List.Find], they may have
+// commas. It returns nil if a source can't be decoded.
+func (l List) Values(r Request, prefixes []string) []string {
+	values, ok := l.orDefault().values(r)
+	if !ok {
+		return nil
+	}
+	slices.Sort(values)
+	return slices.DeleteFunc(slices.Compact(values), func(v string) bool { return !contract.WellFormedKey(v) || !hasPrefix(v, prefixes) })
+}
+
+func (l List) orDefault() List {
+	if len(l) == 0 {
+		return List{Bearer(), {Header, "X-Api-Key"}}
+	}
+	return l
 }
 
 func (s Source) candidates(r Request, prefixes []string) (keys []Key) {
@@ -40,10 +60,10 @@ func (s Source) candidates(r Request, prefixes []string) (keys []Key) {
 		}
 		return keys
 	}
-	isSeparator := func(c rune) bool { return c == ',' || unicode.IsSpace(c) }
+	isSeparator := func(c rune) bool { return c == ',' || c == ';' || c == '"' || unicode.IsSpace(c) }
 	for _, value := range s.readableValues(r) {
 		for word := range strings.FieldsFuncSeq(value, isSeparator) {
-			if contract.KeyOf(http.Header{"X-Api-Key": {word}}, prefixes...) != "" {
+			if word = contract.TokenIn(word); contract.KeyOf(http.Header{"X-Api-Key": {word}}, prefixes...) != "" {
 				keys = append(keys, Key{Text: word})
 			}
 		}

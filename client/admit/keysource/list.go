@@ -49,22 +49,31 @@ func (l List) Find(r Request, prefixes []string) Key {
 
 // clientsKey returns the key that the client has sent, or "". It returns false if that is not one valid key.
 func (l List) clientsKey(r Request, prefixes []string) (key string, ok bool) {
-	var values []string
-	for _, s := range l {
-		if values, ok = s.appendValues(values, r.Header, r.RawQuery); !ok {
-			return "", false
-		}
-	}
-	looksLikeKey := func(value string) bool {
-		hasPrefix := func(prefix string) bool { return strings.HasPrefix(value, prefix) }
-		return value != "" && (len(prefixes) == 0 || slices.ContainsFunc(prefixes, hasPrefix))
+	values, ok := l.values(r)
+	if !ok {
+		return "", false
 	}
 	key = contract.KeyOf(http.Header{"X-Api-Key": values}, prefixes...)
-	return key, key != "" || !slices.ContainsFunc(values, looksLikeKey)
+	return key, key != "" || !slices.ContainsFunc(values, func(v string) bool { return v != "" && hasPrefix(v, prefixes) })
+}
+
+// values returns what the client has sent in all sources. It returns false if a source is malformed.
+func (l List) values(r Request) (values []string, ok bool) {
+	for _, s := range l {
+		if values, ok = s.appendValues(values, r.Header, r.RawQuery); !ok {
+			return nil, false
+		}
+	}
+	return values, true
+}
+
+// hasPrefix reports whether value begins with one of the prefixes, or there are none.
+func hasPrefix(value string, prefixes []string) bool {
+	return len(prefixes) == 0 || slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(value, prefix) })
 }
 
 // proxysID is clientsKey for the trusted headers. Only their exact names count, because a proxy passes on
-// other spellings as the client has sent them. IDs such as auth0|17 have more characters than keys.
+// other spellings as the client has sent them. Unlike a key, an ID need not be ASCII.
 func (l List) proxysID(r Request) (id string, ok bool) {
 	for _, s := range l {
 		if s.Kind != TrustedHeader || !r.Trusted {

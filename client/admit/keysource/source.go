@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/internal/web/httptext"
+	"github.com/overten/sluice/limiter/contract"
 )
 
 // A Source is one place where a request may have its API key.
@@ -25,7 +26,7 @@ type Kind uint8
 
 // The kinds of sources.
 const (
-	Scheme        Kind = iota + 1 // Authorization: NAME KEY
+	Scheme        Kind = iota + 1 // Authorization: NAME KEY, or NAME token="KEY"
 	BasicUser                     // the user name of basic authentication
 	BasicPassword                 // its password
 	Header
@@ -119,7 +120,7 @@ func (s Source) authorization(header string) (value string, ok bool) {
 	scheme, credentials := header[:end], strings.TrimSpace(header[end:])
 	switch {
 	case s.Kind == Scheme && strings.EqualFold(scheme, s.Name):
-		return credentials, true
+		return contract.TokenIn(credentials), true
 	case s.Kind == Scheme || s.Kind == Header || !strings.EqualFold(scheme, "Basic"):
 		return "", true
 	}

@@ -127,19 +127,25 @@ export function refusalOfThrown(
   return refusal
 }
 
+const wellFormedKey = /^(?!ip:)[!-+\--~]{1,256}$/ // a comma may join two headers
+const longToken = /^[A-Za-z0-9._~+/=-]{257,}$/
+
 /**
  * Returns a function for the option `key` that reads the API key from `Authorization: Bearer` or `X-Api-Key`.
  *
  * With prefixes, such as `sk_live_`, only what begins with one of them is a key. Without them a client can make up new keys
  * and never reach a limit: then set `require_known_keys` in the limiter's policy.
+ *
+ * A key has up to 256 visible ASCII characters other than commas, and doesn't begin with `ip:`. Without prefixes, a token that
+ * is too long for that, such as a user's JWT, is ignored.
  */
 export function bearer(...prefixes: string[]): (request: { headers: IncomingHttpHeaders }) => string | undefined {
   return ({ headers }) => {
     const token = /^\s*bearer\s+(.*)$/i.exec(headers.authorization ?? '')?.[1]
     const shown = [token, headers['x-api-key']].map(s => String(s ?? '').trim())
-    const keys = new Set(shown.filter(s => s !== '' && (prefixes.length === 0 || prefixes.some(p => s.startsWith(p)))))
+    const keys = new Set(shown.filter(s => s !== '' && (prefixes.length === 0 ? !longToken.test(s) : prefixes.some(p => s.startsWith(p)))))
     const [key] = keys
-    const isValid = keys.size === 1 && !prefixes.includes(key!) && key!.length <= 256 && /^[A-Za-z0-9._~+/=-]+$/.test(key!)
+    const isValid = keys.size === 1 && !prefixes.includes(key!) && wellFormedKey.test(key!)
     return isValid ? key : undefined // two different keys are none: another server might read the other one
   }
 }

@@ -181,11 +181,16 @@ class HasHeaders(Protocol):
     def headers(self) -> Mapping[str, str]: ...
 
 
+_KEY = re.compile(r"(?!ip:)[!-+\--~]{1,256}")  # a comma may join two headers
+_LONG_TOKEN = re.compile(r"[A-Za-z0-9._~+/=-]{257,}")
+
+
 def bearer(*prefixes: str) -> Callable[[HasHeaders], str]:
     """Returns a function that reads the API key from Authorization, as a bearer token, or from X-Api-Key.
 
     With prefixes, such as "sk_live_", only what begins with one of them is a key. A request without a key, or with two
-    different ones, has the key "": it is answered with 401.
+    different ones, has the key "": it is answered with 401. A key has up to 256 visible ASCII characters other than
+    commas, and doesn't begin with "ip:". Without prefixes, a token that is too long for that, such as a user's JWT, is ignored.
     """
 
     def key_of(request: HasHeaders) -> str:
@@ -196,11 +201,11 @@ def bearer(*prefixes: str) -> Callable[[HasHeaders], str]:
         shown = [(request.headers.get("x-api-key") or "").strip()]
         if scheme.lower() == "bearer":
             shown.append(token.strip())
-        keys = {s for s in shown if s and s.startswith(prefixes or "")}
+        keys = {s for s in shown if s and (s.startswith(prefixes) if prefixes else not _LONG_TOKEN.fullmatch(s))}
         if len(keys) != 1:
             return ""
         key = keys.pop()
-        return key if key not in prefixes and re.fullmatch(r"[A-Za-z0-9._~+/=-]{1,256}", key) else ""
+        return key if key not in prefixes and _KEY.fullmatch(key) else ""
 
     return key_of
 
