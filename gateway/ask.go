@@ -57,12 +57,14 @@ func (q *inquiry) decide() admit.Verdict {
 		return deny(&req, client.KeySuspended)
 	case q.exclusion != nil:
 		return q.exclusion.verdict(&req)
+	case q.hasWrongKey(), q.awaitsChallenge():
+		return admit.Local(&req, client.Decision{Allowed: true}) // the rejection applies
+	case q.preflight:
+		return q.countPreflight(&req)
 	case q.needsNodesStatus():
 		return q.askForStatus(&req)
-	case q.unlimited(rules), q.hasWrongKey(), q.awaitsChallenge(), q.preflight && rules.preflights == nil:
+	case q.unlimited(rules):
 		return admit.Local(&req, client.Decision{Allowed: true}) // undecided, so the last known numbers are shown
-	case q.preflight:
-		return admit.Local(&req, rules.preflights.check(req.Key, time.Now()))
 	}
 	begun := time.Now()
 	verdict := q.count(req)
@@ -198,10 +200,6 @@ func (q *inquiry) askNodes(req admit.Request) admit.Verdict {
 		ctx = failopen.WithRejected(ctx)
 	}
 	verdict, ticket := admit.Admit(ctx, nodes, req)
-	if q.caller.Anonymous && q.in.rules.correctTierGuess(q.caller.TierName, verdict.Err) {
-		req.Tier, q.caller.TierName = "", ""
-		verdict, ticket = admit.Admit(ctx, nodes, req)
-	}
 	if q.bill.precaution && verdict.Reason == client.TableFull { // the memory for leases may be full
 		req.Reserve, q.bill.precaution = false, false
 		verdict, ticket = admit.Admit(ctx, nodes, req)

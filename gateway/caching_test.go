@@ -135,8 +135,8 @@ func TestPublicResponseIsSharedOnlyWithoutLimitHeaders(t *testing.T) {
 func TestResponseToAnythingInThePlaceOfAKeyIsPrivate(t *testing.T) {
 	const shared = "?Cache-Control=public,max-age=60"
 	synctest.Test(t, func(t *testing.T) {
-		r := cachingRig(t, "")
-		for _, h := range []header{{"Authorization", "Bearer sk_test_a"}, {"Authorization", "Token a"}, {"X-Api-Key", "sk_live_!"}, basic("ann:secret")} {
+		r := cachingRig(t, "key_prefixes: [sk_live_]\n")
+		for _, h := range []header{{"Authorization", "Bearer sk_test_a"}, {"Authorization", "Token a"}, {"X-Api-Key", "sk_live_é"}, basic("ann:secret")} {
 			for _, path := range []string{"/public", "/health"} {
 				res := r.wantStatus(t, 200, path+shared, "", h)
 				res.wantHeader(t, "Cache-Control", "private, max-age=60")

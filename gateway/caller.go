@@ -28,7 +28,7 @@ type caller struct {
 
 	hidesKey        bool  // it is an address, but the upstream might read a key: see findHiddenKey
 	planMaxBody     int64 // see findMaxBody
-	judgedByAddress bool  // the verdict is about its address's status or wrong keys, not about its own count
+	judgedByAddress bool  // the verdict is about its address's status, wrong keys or preflights, not about its own count
 }
 
 // callerOf returns the request's caller, with its tier and status in the gateway's own policy. Without
@@ -45,13 +45,13 @@ func (r *rules) callerOf(in *request) caller {
 		}
 		return c
 	}
-	c.Key, c.Anonymous, c.TierName = in.addressKey(), true, r.addressTierName()
+	c.Key, c.Anonymous, c.TierName = in.addressKey(), true, r.anonymous.Named
 	c.Tier, c.Status = r.anonymous.Local, policy.Active
 	// The policy requires no address to be known, but may block one.
 	if res := route.AddressEntry(p, c.Key, c.Tier); res.Known {
 		c.Status, c.ListedTier = res.Status, res.Tier
 	} else {
-		c.countedHere = r.anonymous.Named == ""
+		c.countedHere = r.anonymous.OnlyLocal
 	}
 	return c
 }

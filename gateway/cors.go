@@ -4,10 +4,15 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/client/admit/reply"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/route"
+	"github.com/overten/sluice/limiter/contract"
 )
 
 // The headers of CORS that the gateway writes.
@@ -60,15 +65,56 @@ func exposeHeaders(h http.Header, more ...string) {
 	h.Set(headerExpose, strings.Join(names, ", "))
 }
 
-// preflight reports whether req is a preflight from an allowed page. With a preflight a browser asks whether the page
-// may send another request. It has no key, no body and no headers of the page.
-func (r *rules) preflight(req *http.Request) bool {
-	origin := req.Header.Get("Origin")
-	if req.Method != http.MethodOptions || origin == "" || req.Header.Get("Access-Control-Request-Method") == "" ||
-		req.ContentLength != 0 || req.Header.Get("Upgrade") != "" || len(route.MethodOverrides(req.Header)) > 0 {
+// isPreflight reports whether req is a browser's CORS preflight, which no API would take for another method.
+func isPreflight(req *http.Request) bool {
+	return keysource.IsPreflight(req) && len(route.MethodOverrides(req.Header)) == 0
+}
+
+// listsOrigin reports whether cors.origins has the page that has sent req.
+func (r *rules) listsOrigin(req *http.Request) bool {
+	return slices.Contains(r.CORS.Origins, config.AnyOrigin) || slices.Contains(r.CORS.Origins, req.Header.Get("Origin"))
+}
+
+// countsAsPreflight reports whether the request counts against its address's limit of preflights, and
+// against no other. rule is its route. A preflight from a listed origin needs no key. Any other needs
+// what each request to its route needs, and a browser can send a key only in the query.
+func (in *request) countsAsPreflight(rule *route.Rule) bool {
+	r, req := in.rules, in.http
+	switch {
+	case !isPreflight(req):
 		return false
+	case in.key.Text == "":
+		return r.listsOrigin(req) || rule.Public && !rule.Unlimited
 	}
-	return slices.Contains(r.CORS.Origins, config.AnyOrigin) || slices.Contains(r.CORS.Origins, origin)
+	return !rule.Unlimited && (in.key.IsID || r.KeyFrom.Find(keysource.Request{Header: req.Header}, r.KeyPrefixes).Text == "" &&
+		len(contract.Credentials(req.Header)) == 0)
+}
+
+// countPreflight returns the verdict about a preflight, which takes nothing from the limits of its key.
+func (q *inquiry) countPreflight(req *admit.Request) admit.Verdict {
+	if q.needsNodesStatus() {
+		if v := q.askForStatus(req); !v.Allowed {
+			return v
+		}
+	}
+	if q.in.rules.LimitingOff {
+		return admit.Local(req, client.Decision{Allowed: true})
+	}
+	q.caller.judgedByAddress = true
+	return admit.Local(&admit.Request{}, q.in.rules.preflights.check(q.in.addressKey(), time.Now()))
+}
+
+// dropPreflightBody removes the body from the response to a preflight whose origin isn't listed. Nobody
+// pays for a preflight, and without that setting the API may well serve OPTIONS like GET. Browsers
+// don't read the body.
+func (f *forwarding) dropPreflightBody(res *http.Response) {
+	if !f.match.preflight || f.in.rules.listsOrigin(f.in.http) || res.Body == http.NoBody {
+		return
+	}
+	_ = res.Body.Close()
+	res.Body, res.ContentLength, res.Trailer = http.NoBody, 0, nil
+	res.Header.Set("Content-Length", "0")
+	res.Header.Del("Content-Encoding")
 }
 
 // preflightRoute returns the route for a preflight. It has none of the limits of the request that

@@ -126,12 +126,13 @@ func TestFilesWithoutAnyCustomerForTheUpstreamsKey(t *testing.T) {
 		{"", "upstream_key_file: provider.key", `line 1: upstream_key_file: only customers get this key, and without the nodes' policy file the gateway knows none: add the line "policy: policy.yaml"`},
 		{tiers, withKey, `line 2: upstream_key_file: only customers get this key, and the policy has none: add each customer's key to the policy, as in "keys: [{sha256: HASH, tier: plan}]"`},
 		{blocked, withKey, "the policy has none"},
-		{tiers + fmt.Sprintf(lookup, "ab_"), withKey, "add the policy's key_lookup.prefixes to key_prefixes"},
-		{tiers + fmt.Sprintf(lookup, "sk_"), withKey, ""},
+		{tiers + fmt.Sprintf(lookup, "ab_"), withKey + "key_prefixes: [sk_]", "add the policy's key_lookup.prefixes to key_prefixes"},
+		{tiers + fmt.Sprintf(lookup, "ab_"), withKey, ""},
 		{tiers + "keys:\n" + listing(pro, "tier: plan"), withKey, ""},
 		{blocked + "require_known_keys: true", withKey, ""},
 		{"", "upstream_key_file: provider.key\n" + onlyIDs, ""},
-		{"", "key_prefixes: []" + allSources, "line 2: key_from[5]: a client could send a customer's ID as its API key"},
+		{"", strings.Replace(allSources, "sk_live_", "", 1), "line 2: key_from[5]: a client could send a customer's ID as its API key"},
+		{tiers + fmt.Sprintf(lookup, "cus_"), withKey + strings.Replace(onlyIDs, "[{", "[bearer, {", 1), "a client could send a customer's ID"},
 	} {
 		f := &followed{dir: t.TempDir()}
 		f.write(t, "policy.yaml", c.policy)

@@ -120,7 +120,7 @@ func completeWindow(d admit.Denier, tier *limiter.Tier) (limiter.Window, limiter
 func (m *match) limitingTier(r *rules, subject client.Subject) *limiter.Tier {
 	c := &m.caller
 	switch {
-	case m.preflight && r.preflights != nil:
+	case m.preflight:
 		return r.preflights.tier
 	case c.judgedByAddress:
 		return r.wrongKeys.tier

@@ -188,6 +188,7 @@ func (f *forwarding) RoundTrip(r *http.Request) (res *http.Response, err error) 
 	}
 	if err == nil {
 		f.connection = res.Header["Connection"]
+		f.dropPreflightBody(res)
 	}
 	f.noteUpstream(err)
 	return res, err

@@ -21,24 +21,29 @@ func (r *rules) keyPlacesOf(req *http.Request) keysource.Request {
 	from := keysource.Request{Header: req.Header}
 	if len(r.KeyFrom) > 0 {
 		from.Trusted = r.trusts(req)
-		// A browser's preflight has the query of the real request, and must not cost the key a second unit.
-		if !r.preflight(req) {
+		if !isPreflight(req) || !r.listsOrigin(req) { // such a preflight passes whatever its key is
 			from.RawQuery = req.URL.RawQuery
 		}
 	}
 	return from
 }
 
-// findHiddenKey keeps a request from passing as one without a key if the upstream might read a key
-// from it. Otherwise any second value would get a revoked key past a public route. If there is one
-// such key and the route is public, it becomes the request's key. If there is any other, findHiddenKey
-// returns true, and the request must be rejected.
+// findHiddenKey is for a request in which keyOf has found no key. If one of its values is a customer's
+// key, that becomes the request's key: see customersKey.
+//
+// It also keeps a request from passing as one without a key if the upstream might read a key from it.
+// Otherwise any second value would get a revoked key past a public route. If there is one such key and
+// the route is public, it becomes the request's key. If there is any other, findHiddenKey returns true,
+// and the request must be rejected.
 func (in *request) findHiddenKey(public bool) (hidesKey bool) {
 	r := in.rules
 	if in.key.Text != "" || !r.hasCredentials(in.http) {
 		return false
 	}
 	keys := r.KeyFrom.Candidates(r.keyPlacesOf(in.http), r.KeyPrefixes)
+	if in.key.Text = in.customersKey(keys); in.key.Text != "" {
+		return false
+	}
 	if len(keys) == 1 && public {
 		in.key = keys[0]
 		return false
@@ -54,11 +59,14 @@ func (r *rules) secretsOf(req *http.Request) []string {
 // revealsKey reports whether the ID that the client has chosen for req contains a key. IDs are logged.
 func (r *rules) revealsKey(id string, req *http.Request, key keysource.Key) bool {
 	tells := func(secret string) bool { return contract.TellsKey(id, secret) }
-	isSecret := key.Text != "" && !key.IsID
-	if key.Text == "" {
-		key.Text = r.addressKeyOf(req)
+	reveals := func(k keysource.Key) bool { return !k.IsID && apikey.Reveals(id, k.Text) || tells(k.Text) }
+	if r.keys.InID(id) || slices.ContainsFunc(r.secretsOf(req), tells) {
+		return true
 	}
-	return r.keys.InID(id) || isSecret && apikey.Reveals(id, key.Text) || tells(key.Text) || slices.ContainsFunc(r.secretsOf(req), tells)
+	if key.Text != "" {
+		return reveals(key)
+	}
+	return tells(r.addressKeyOf(req)) || slices.ContainsFunc(r.KeyFrom.Candidates(r.keyPlacesOf(req), r.KeyPrefixes), reveals)
 }
 
 // restoreKeyHeaders gives the upstream the key that was counted, even if the header Connection names its

@@ -2,7 +2,6 @@ package gateway_test
 
 import (
 	"encoding/base64"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ default_tier: plan
 	allSources = `
 key_from: [bearer, basic, {scheme: Token}, {header: X-Auth-Token}, {query: api_key}, {trusted_header: X-Customer-Id}]
 trusted_proxies: [127.0.0.1]
+key_prefixes: [sk_live_]
 `
 )
 
@@ -69,14 +69,14 @@ func TestClientsThatWaitForAChallenge(t *testing.T) {
 			r.wantStatus(t, 200, "/", "", basic(pro+":"))
 		}
 		for _, status := range []int{401, 401, 401, 429} { // guesses still count for the address
-			r.wantStatus(t, status, "/", "", basic("guess:"))
+			r.wantStatus(t, status, "/", "", basic("a guess:"))
 		}
 	})
 }
 
 func TestPlaceholderPasswords(t *testing.T) {
 	runInBubble(t, "user", func(t *testing.T) {
-		r := newRig(t, files(t, hundredAndThree, "key_from: [basic]\nkey_prefixes: []"))
+		r := newRig(t, files(t, hundredAndThree, "key_from: [basic]"))
 		r.wantStatus(t, 200, "/", "", basic("keyA:X"))
 		r.wantStatus(t, 200, "/", "", basic("keyB:X"))
 		r.wantUsed(t, "keyA", "requests", 1)
@@ -84,8 +84,9 @@ func TestPlaceholderPasswords(t *testing.T) {
 		r.wantUsed(t, "X", "requests", 0)
 	})
 	runInBubble(t, "password", func(t *testing.T) {
-		r := newRig(t, files(t, hundredAndThree, "key_from: [{basic: password}]\nkey_prefixes: []"))
-		r.wantStatus(t, 401, "/", "", basic("user:abc:def"))
+		r := newRig(t, files(t, hundredAndThree, "key_from: [{basic: password}]"))
+		r.wantStatus(t, 200, "/", "", basic("user:abc:def"))
+		r.wantUsed(t, "abc:def", "requests", 1)
 		r.wantUsed(t, "abc", "requests", 0)
 		r.wantStatus(t, 200, "/", "", basic("user:abc"))
 		r.wantUsed(t, "abc", "requests", 1)
@@ -94,16 +95,39 @@ func TestPlaceholderPasswords(t *testing.T) {
 
 func TestPlusInAKeyInTheQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, files(t, hundredAndThree, "key_from: [{query: api_key}]\nkey_prefixes: []"))
+		r := newRig(t, files(t, hundredAndThree, "key_from: [{query: api_key}]"))
 		r.wantStatus(t, 200, "/?api_key=ab+cd/ef=", "")
 		r.wantStatus(t, 200, "/?api_key=ab%2Bcd%2Fef%3D", "")
 		r.wantUsed(t, "ab+cd/ef=", "requests", 2)
 	})
 }
 
+func TestKeyAsAParameterOfItsScheme(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, files(t, hundredAndThree, "key_from: [{scheme: Token}]"))
+		for _, credentials := range []string{"abc", `token="abc"`, "token=abc", `token="abc", nonce="def"`} {
+			r.wantStatus(t, 200, "/", "", header{"Authorization", "Token " + credentials})
+		}
+		r.wantStatus(t, 401, "/", "", header{"Authorization", `Token token="abc", token="def"`})
+		r.wantUsed(t, "abc", "requests", 4)
+	})
+}
+
+func TestKeysNeedNoPrefixWithAPolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, files(t, hundredAndThree, "key_from: [bearer, {query: key}]"))
+		for _, key := range []string{"279a2e9d", "279a2e9d:fx", "17|a$b"} {
+			r.wantStatus(t, 200, "/", key).wantPassed(t, 100, 99)
+		}
+		for _, key := range []string{"ip:192.0.2.1", "%69p:192.0.2.1", "@organization%20a", "caf%C3%A9"} {
+			r.wantStatus(t, 401, "/?key="+key, "")
+		}
+	})
+}
+
 func TestKeyAloneInAuthorization(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, files(t, hundredAndThree, "key_from: [bearer, {header: Authorization}]\nkey_prefixes: []"))
+		r := newRig(t, files(t, hundredAndThree, "key_from: [bearer, {header: Authorization}]"))
 		r.wantStatus(t, 200, "/", "abc")
 		r.wantStatus(t, 200, "/", "", header{"Authorization", "abc"})
 		r.wantUsed(t, "abc", "requests", 2)
@@ -162,21 +186,10 @@ func TestConnectionHeaderCannotHideTheKey(t *testing.T) {
 	})
 }
 
-func TestPreflightWithTheKeyInItsQueryCostsTheKeyNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, files(t, hundredAndThree, allSources+`cors: {origins: ["*"]}`))
-		res := r.request(t, http.MethodOptions, "/?api_key="+pro, "", nil, header{"Origin", "https://app.example"}, header{"Access-Control-Request-Method", "PUT"})
-		if res.status != http.StatusOK {
-			t.Errorf("status %d", res.status)
-		}
-		r.wantUsed(t, pro, "requests", 0)
-	})
-}
-
 func TestKeysOfNewSourcesReachNoLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const key, other = "Zm9vYmFy+secretOfTheClient", "anotherSecretOfTheClient"
-		s := files(t, hundredAndThree, strings.Replace(allSources, ", {trusted_header: X-Customer-Id}", "", 1)+"key_prefixes: []")
+		s := files(t, hundredAndThree, "key_from: [bearer, basic, {scheme: Token}, {header: X-Auth-Token}, {query: api_key}]")
 		s.at = nowhere
 		r := newRig(t, s)
 		lines := r.logAccess(t)
@@ -184,6 +197,8 @@ func TestKeysOfNewSourcesReachNoLog(t *testing.T) {
 		r.wantStatus(t, 502, "/"+escaped+"?api_key="+escaped, "")
 		r.wantStatus(t, 502, "/"+key, "", basic(key+":"))
 		r.wantStatus(t, 502, "/", "", header{"X-Auth-Token", other}, header{"X-Request-Id", "a" + other})
+		r.wantStatus(t, 502, "/"+other, "", header{"Authorization", `Token token="` + other + `"`}, header{"X-Request-Id", "a" + other})
+		r.wantStatus(t, 401, "/", "", header{"X-Auth-Token", "x," + other}, header{"X-Request-Id", "a" + other})
 		r.wantStatus(t, 401, "/"+other+"?api_key="+other, key, header{"X-Request-Id", other})
 		all := r.logs.String()
 		for _, line := range lines() {

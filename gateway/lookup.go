@@ -38,7 +38,7 @@ func (c *caller) fetchPlan(in *request) {
 	p := in.rules.Policy
 	answer, pending := in.gateway.lookups.Get(p, c.Key, c.hash)
 	if pending != nil {
-		lookup.Wait(in.http.Context(), in.rules.LookupTimeout, pending)
+		in.awaitLookups(pending)
 		answer = pending.Answer(p)
 	}
 	plan := answer.Plan()
@@ -62,7 +62,7 @@ func (c *caller) verifyListed(in *request) {
 	if c.Status != policy.Revoked && p.KeyLookup().Covers(c.Key) {
 		var pending *lookup.Pending
 		if answer, pending = cache.Verify(p, c.Key, c.hash, lookup.Patience); pending != nil {
-			lookup.Wait(in.http.Context(), in.rules.LookupTimeout, pending)
+			in.awaitLookups(pending)
 			answer = pending.Verified(p)
 		}
 	}

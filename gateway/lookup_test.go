@@ -259,7 +259,7 @@ func TestAddressesAreNeverLookedUp(t *testing.T) {
 		r := newLookupRig(t, setup{config: func(c *config.Config) { c.CORS.Origins = []string{origin} }}, "", "")
 		r.request(t, "GET", "/public", "", nil).wantPassed(t, 5, 4)
 		r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
-		r.request(t, "OPTIONS", "/", "", nil, header{"Origin", origin}, header{"Access-Control-Request-Method", "GET"}).wantPassed(t, 60, 59)
+		r.request(t, "OPTIONS", "/", "", nil, header{"Origin", origin}, header{"Access-Control-Request-Method", "GET"}).wantPassed(t, 6000, 5999)
 		time.Sleep(time.Second)
 		if own, node := r.app.Stats().Hashes, r.nodeApp.Stats().Hashes; own != 0 || node != 0 {
 			t.Errorf("the gateway looked up %d addresses, and the node %d", own, node)

@@ -31,11 +31,10 @@ func identify(in *request) match {
 	hidesKey := in.findHiddenKey(rule.Public && plain)
 	m := match{caller: in.rules.callerOf(in), rule: rule}
 	m.caller.hidesKey = hidesKey
-	if m.preflight = m.caller.Anonymous && !hidesKey && in.rules.preflight(in.http); m.preflight {
+	m.caller.lookUp(in)
+	m.caller.restrictUnknownKey(in.rules, rule)
+	if m.preflight = !hidesKey && in.countsAsPreflight(rule); m.preflight {
 		m.rule, rule = in.rules.preflightRoute(in.http), &route.Rule{Public: true}
-	} else {
-		m.caller.lookUp(in)
-		m.caller.restrictUnknownKey(in.rules, rule)
 	}
 	m.caller.findMaxBody(in.rules)
 	m.rejection = m.caller.rejection(in.http, rule, plain)

@@ -12,12 +12,12 @@ import (
 
 // A gateway without a policy file learns from the nodes what the policy would have told it. This file
 // has that for a key's status and for addresses. visitor.go has it for unknown keys on public routes,
-// bodylimit.go for max_body, and anonymous.go for the tier of addresses.
+// and bodylimit.go for max_body.
 
 // needsNodesStatus reports whether only the nodes can tell if a request that isn't counted has a
 // key that may be used.
 func (q *inquiry) needsNodesStatus() bool {
-	return q.caller.standIn && !q.caller.Anonymous && q.unlimited(q.in.rules) && !q.rule.Public && q.rejection == nil
+	return q.caller.standIn && !q.caller.Anonymous && (q.unlimited(q.in.rules) || q.preflight) && !q.rule.Public && q.rejection == nil
 }
 
 // askForStatus returns the verdict about such a request. It takes nothing from a limit, or from the
@@ -40,16 +40,18 @@ func (q *inquiry) askForStatus(req *admit.Request) admit.Verdict {
 // response. It warns unless the gateway's policy expects that. A request with items is never counted
 // locally, because that would skip their limits.
 func (q *inquiry) nodesCannotCount(reason client.Reason, err error) bool {
-	if !q.caller.Anonymous || len(q.limits.Items) > 0 || err == nil && reason != client.KeyUnknown && reason != client.LookupPending {
-		return false
-	}
-	if err != nil && !isInvalidRequest(err) {
+	if !q.caller.Anonymous || len(q.limits.Items) > 0 || !rejectsAddress(reason, err) {
 		return false
 	}
 	if expected := err == nil && q.in.rules.Policy.RequireKnownKeys(); !expected {
 		q.in.warnOfLocalCount(q.caller.TierName, reason, err)
 	}
 	return true
+}
+
+// rejectsAddress reports whether a response of the nodes says that their policy has no place for an address.
+func rejectsAddress(reason client.Reason, err error) bool {
+	return err == nil && (reason == client.KeyUnknown || reason == client.LookupPending) || isInvalidRequest(err)
 }
 
 func isInvalidRequest(err error) bool {

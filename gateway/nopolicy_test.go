@@ -38,7 +38,8 @@ func TestTheTierOfAddresses(t *testing.T) {
 		name, policy, named string
 		want                int64
 	}{
-		{"pro", tiers + ", pro: {windows: [{limit: 7}]}}\ndefault_tier: starter", "", 7},
+		{"pro", tiers + ", pro: {windows: [{limit: 7}]}}\ndefault_tier: starter", "", 5},
+		{"default tier and known keys", tiers + "}\ndefault_tier: starter\nrequire_known_keys: true", "", 5},
 		{"default tier", tiers + "}\ndefault_tier: starter", "", 5},
 		{"default tier and lookups", tiers + "}\ndefault_tier: starter\nkey_lookup: {url: APP}", "", 5},
 		{"only lookups", tiers + "}\nkey_lookup: {url: APP}", "", 60},
@@ -136,7 +137,7 @@ func TestNoLimitIsInventedForHeaders(t *testing.T) {
 		if res := r.request(t, "GET", "/", pro, nil); res.status != 503 || res.number(t, contract.HeaderLimit) != 600 {
 			t.Errorf("a known key gets %d %v", res.status, res.header)
 		}
-		for _, key := range []string{free, ""} {
+		for _, key := range []string{free, unlisted} {
 			if res := r.request(t, "GET", "/v1/models", key, nil); strings.Contains(strings.ToLower(fmt.Sprint(res.header)), "limit:[") ||
 				res.header.Get("X-Ratelimit-Limit-Requests") != "" {
 				t.Errorf("the new key %q gets %v", key, res.header)

@@ -45,8 +45,7 @@ func (c *policyCheck) compare(own *policy.Policy, nodes string, now time.Time) {
 		*c = policyCheck{gateway: c.gateway, agreed: now}
 	case now.Sub(c.agreed) < policyGrace, !c.warned.Due(now, time.Hour):
 	case own.BuiltIn():
-		log.Warn("the nodes have a policy file and this gateway has none, so it does not limit CORS preflights, " +
-			"and it enforces max_body only when a node decides a request: " +
+		log.Warn("the nodes have a policy file and this gateway has none, so it enforces max_body only when a node decides a request: " +
 			"set policy in the gateway's --config file to the nodes' policy file")
 	default:
 		log.Warn("the nodes use a different policy than this gateway: "+

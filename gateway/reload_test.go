@@ -205,12 +205,12 @@ func TestUnlimitedRoute(t *testing.T) {
 		if res := r.request(t, "GET", "/mine", pro, nil); res.status != http.StatusOK {
 			t.Errorf("with a key: status %d, %s", res.status, res.body)
 		}
-		r.request(t, "GET", "/mine", "", nil).wantError(t, contract.InvalidAPIKey)
 		r.request(t, "GET", "/mine", suspended, nil).wantError(t, contract.Forbidden)
 		r.request(t, "GET", "/mine", free, nil).wantError(t, contract.Forbidden)
 		if asked := down.Requests(); len(asked) != 0 {
 			t.Errorf("the limiter was asked %+v", asked)
 		}
+		r.request(t, "GET", "/mine", "", nil).wantError(t, contract.InvalidAPIKey)
 	})
 }
 

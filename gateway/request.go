@@ -20,6 +20,8 @@ type request struct {
 	begun   time.Time
 	key     keysource.Key      // its Text is empty if the request has no API key
 	grpc    grpcreply.Protocol // None unless the request is a gRPC call: see grpc.go
+
+	lookupWait time.Duration // how long it has waited for lookups
 }
 
 // newRequest finds the key of r and gives it an ID. The client's own ID is replaced if it is invalid
@@ -55,9 +57,6 @@ func (in *request) errorText(err error) string {
 
 // redact returns s without API keys, and without what the request sent in place of a key.
 func (in *request) redact(s string) string {
-	secrets := append(in.rules.secretsOf(in.http), in.rules.UpstreamSecret())
-	if in.key.IsID {
-		secrets = append(secrets, in.key.Text)
-	}
+	secrets := append(in.rules.secretsOf(in.http), in.rules.UpstreamSecret(), in.key.Text)
 	return in.rules.keys.RedactFor(in.http.Header, s, secrets...)
 }

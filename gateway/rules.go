@@ -3,14 +3,12 @@ package gateway
 import (
 	"maps"
 	"net/http"
-	"time"
 
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/internal/tokens"
 	"github.com/overten/sluice/gateway/route"
-	"github.com/overten/sluice/limiter"
 )
 
 // rules are a valid Config and what is computed from it. They never change. A request keeps the rules that it began
@@ -21,9 +19,8 @@ type rules struct {
 	routes     *route.Table
 	prices     *tokens.PriceList // nil: the configuration has no models
 	anonymous  config.AnonymousTier
-	guess      *tierGuess
 	addresses  *addressCounter   // counts addresses if the node cannot
-	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they have no limit
+	preflights *addressCounter   // counts preflights, of which each request of a page may need one
 	usageReads *addressCounter   // counts reads of usage by key; nil: no route shows usage
 	wrongKeys  *addressCounter   // counts wrong keys if the nodes can't: see wrongkey.go
 	limits     map[string]uint32 // see shownLimits
@@ -48,7 +45,6 @@ func newRules(cfg config.Config, old *rules) (*rules, error) {
 	r := &rules{Config: cfg, keys: apikey.NewForm(cfg.KeyPrefixes), prices: tokens.NewPriceList(cfg.Models)}
 	r.routes, _ = route.NewTable(cfg.Routes) // validate found no problems
 	r.anonymous, _ = cfg.AnonymousTier()     // validate found it
-	r.guess = new(tierGuess)
 	var err error
 	if r.addresses, err = old.addresses.withTier(r.anonymous.Local); err != nil {
 		return nil, err
@@ -68,33 +64,12 @@ func newRules(cfg config.Config, old *rules) (*rules, error) {
 	if r.usageReads, err = newUsageReads(cfg.Routes, old.usageReads); err != nil {
 		return nil, err
 	}
-	if len(cfg.CORS.Origins) > 0 && !cfg.Policy.BuiltIn() {
-		r.preflights, err = newPreflights(cfg.Policy.Tiers(), old.preflights)
-	}
-	return r, err
-}
-
-// mostPreflights stands in for the windows of a tier that doesn't limit requests. Preflights need no key,
-// so they always have a limit.
-var mostPreflights = limiter.Window{Limit: 6000, Per: time.Minute}
-
-// newPreflights returns a counter with the windows of the tier that has the highest Limit, whatever its
-// period. It shares the counts of old, which may be nil.
-func newPreflights(tiers []*limiter.Tier, old *addressCounter) (*addressCounter, error) {
-	standIn, err := limiter.NewTier(limiter.TierSpec{Name: "preflights", Windows: []limiter.Window{mostPreflights}})
+	preflightLimits, err := cfg.PreflightLimits()
 	if err != nil {
 		return nil, err
 	}
-	var most *limiter.Tier
-	for _, t := range tiers {
-		if t.ShownLimit() == 0 {
-			t = standIn
-		}
-		if most == nil || t.Limit() > most.Limit() {
-			most = t
-		}
-	}
-	return old.withTier(most)
+	r.preflights, err = old.preflights.withTier(preflightLimits)
+	return r, err
 }
 
 // trusts reports whether the peer that sent req is a trusted proxy.

@@ -32,13 +32,9 @@ func (q *inquiry) askAboutPossibleVisitor(req admit.Request) admit.Verdict {
 	}
 	address := q.in.addressKey()
 	q.caller.Visitor, q.limits.Items = true, []route.Limit{{Key: address}}
-	both, tier := req, q.in.rules.addressTierName()
+	both, tier := req, q.in.rules.anonymous.Named
 	both.Also = []client.CheckRequest{{Key: address, Tier: tier}}
 	v := q.askNodes(both)
-	if q.in.rules.correctTierGuess(tier, v.Err) {
-		both.Also, tier = []client.CheckRequest{{Key: address}}, ""
-		v = q.askNodes(both)
-	}
 	switch {
 	case errors.Is(v.Err, errItemsRejected), isInvalidRequest(v.Err):
 		q.in.warnOfLocalCount(tier, v.Reason, v.Err)

@@ -11,13 +11,14 @@ import (
 	"github.com/overten/sluice/client/admit/failopen"
 	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// A request that gets 401 for its key counts against its address's rate limit, and gets 429 instead
-// once that is reached. It never counts against a quota.
+// A request that gets 401, with a wrong key or with none, counts against its address's rate limit, and
+// gets 429 instead once that is reached. It never counts against a quota.
 //
 // The nodes count a request in all windows of a tier or in none. They therefore count wrong keys only
 // for an address that has nothing but rate limits. For other addresses, each gateway keeps a separate
@@ -27,9 +28,6 @@ import (
 // an address over its limit still causes lookups: only the application can tell a wrong key from that
 // of a customer who isn't cached. Package lookup caps that load.
 
-// longestRate is the longest period of a rate limit. A window with a longer one is a quota.
-const longestRate = time.Minute
-
 // usualWrongKeyLimit applies to an address that has no rate limit.
 var usualWrongKeyLimit = limiter.Window{Limit: 60, Per: time.Minute}
 
@@ -38,9 +36,9 @@ func rateLimitsOf(tier *limiter.Tier) (*limiter.Tier, error) {
 	kind := tier.Kind()
 	isQuota := func(w limiter.Window) bool {
 		if tier.KindOf(w).IsBucket() {
-			return kind.Refill.Per > longestRate
+			return kind.Refill.Per > config.LongestRate
 		}
-		return w.IsCalendar() || w.Per > longestRate
+		return w.IsCalendar() || w.Per > config.LongestRate
 	}
 	if len(tier.Windows()) > 0 && !slices.ContainsFunc(tier.Windows(), isQuota) {
 		return tier, nil
@@ -61,16 +59,21 @@ func (r *rules) countWrongKey(ctx context.Context, nodes Limiter, address string
 		if limits, err := rateLimitsOf(entry.Tier); err == nil {
 			counter, tier = counter.using(limits), entry.Tier
 		}
-		onNodes = r.anonymous.Named != "" && entry.Status == policy.Active && entry.Organization == nil
+		onNodes = !r.anonymous.OnlyLocal && entry.Status == policy.Active && entry.Organization == nil
 	}
-	if !onNodes || counter.tier != tier {
+	if counter.tier != tier {
 		return counter.check(address, time.Now())
 	}
-	d, err := nodes.Check(failopen.WithRejected(ctx), client.CheckRequest{Key: address, Tier: r.anonymous.Named})
-	if err != nil || !d.Allowed && d.Reason != client.RateLimited {
-		return client.Decision{}
+	if onNodes {
+		d, err := nodes.Check(failopen.WithRejected(ctx), client.CheckRequest{Key: address, Tier: r.anonymous.Named})
+		if err == nil && (d.Allowed || d.Reason == client.RateLimited) {
+			return d
+		}
+		if !rejectsAddress(d.Reason, err) {
+			return client.Decision{}
+		}
 	}
-	return d
+	return r.addresses.using(tier).check(address, time.Now()) // with the address's other requests, as on the nodes
 }
 
 // hasCredentials reports whether req has anything in the place of a key.
@@ -89,10 +92,9 @@ func (q *inquiry) awaitsChallenge() bool {
 		q.in.rules.KeyFrom.Has(keysource.BasicUser, keysource.BasicPassword) && q.in.http.Header.Get("Authorization") == ""
 }
 
-// hasWrongKey reports whether identify has rejected what the request sent as its key.
+// hasWrongKey reports whether identify has rejected the request's key, or the lack of one.
 func (q *inquiry) hasWrongKey() bool {
-	return q.rejection != nil && q.rejection.Code == contract.InvalidAPIKey &&
-		(!q.caller.Anonymous || q.in.rules.hasCredentials(q.in.http) && !q.awaitsChallenge())
+	return q.rejection != nil && q.rejection.Code == contract.InvalidAPIKey && !q.awaitsChallenge()
 }
 
 // isWrongKey reports whether v rejects the request's own key with 401.
@@ -107,10 +109,11 @@ func (q *inquiry) limitWrongKey(rejection admit.Verdict) admit.Verdict {
 		return rejection
 	}
 	d := q.in.rules.countWrongKey(q.in.http.Context(), q.in.gateway.limiter, q.in.addressKey())
-	// A malformed key has no limit of its own, so its 401 shows that of the address too.
+	// A missing or malformed key has no limit of its own, so its 401 shows that of the address too.
 	if d.Reason != client.RateLimited && !(q.caller.Anonymous && d.Allowed) {
 		return rejection
 	}
-	q.caller.judgedByAddress, q.result.asked = true, false
+	q.caller.judgedByAddress, q.preflight = true, false
+	q.result.asked, q.result.wouldDeny = false, d.WouldDeny
 	return admit.Local(&admit.Request{}, d)
 }

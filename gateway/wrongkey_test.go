@@ -17,7 +17,7 @@ import (
 func (r *rig) wantWrongKeys(t *testing.T, n int, path string, headers ...header) {
 	t.Helper()
 	for i := range n {
-		r.wantStatus(t, 401, path, []string{madeUp(i), revoked, "without_the_prefix"}[i%3], headers...)
+		r.wantStatus(t, 401, path, []string{madeUp(i), revoked, "mal formed", ""}[i%4], headers...)
 	}
 	res := r.wantStatus(t, 429, path, unlisted, headers...)
 	if body, _ := contract.ParseBody(res.body); res.number(t, "Retry-After") > 60 || strings.Contains(body.Message, "API key") {
@@ -67,6 +67,19 @@ func TestWrongKeysUseNoQuota(t *testing.T) {
 	}
 }
 
+func TestMissingKeyUsesNoQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, files(t, "tiers: {free: {windows: [{limit: 5, per: calendar_month}]}}", "routes: [{pattern: /public, public: true}]"))
+		for range 60 {
+			r.wantStatus(t, 401, "/", "")
+		}
+		if wait := r.wantStatus(t, 429, "/", "").number(t, "Retry-After"); wait != 60 {
+			t.Errorf("Retry-After is %d", wait)
+		}
+		r.wantStatus(t, 200, "/public", "").wantPassed(t, 5, 4)
+	})
+}
+
 func TestWrongKeysFromAListedAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		policy := closedPolicy("windows: [{limit: 2}]") + listing("ip:192.0.2.1", "tier: plan") +
@@ -92,7 +105,7 @@ func TestWrongKeysKeepTheir401WhereNothingIsLimited(t *testing.T) {
 			s := files(t, closedPolicy(c.visitors), wrongKeyRoutes+c.more)
 			s.limiter = func(l *client.Client) gateway.Limiter { return &failingLimiter{Limiter: l, err: c.err} }
 			r := newRig(t, s)
-			for _, key := range []string{unlisted, revoked, "without_the_prefix"} {
+			for _, key := range []string{unlisted, revoked, "mal formed", ""} {
 				r.wantStatus(t, 401, "/", key)
 			}
 		})
@@ -115,7 +128,7 @@ func TestWrongKeysAtAGatewayWithoutPolicy(t *testing.T) {
 		runInBubble(t, fmt.Sprint("on ", path), func(t *testing.T) {
 			r := withoutPolicy(t, policy, setup{}, route.Rule{Pattern: "/public", Public: true}, route.Rule{Pattern: "GET /usage", ShowUsage: true})
 			for i := range 60 {
-				r.wantStatus(t, 401, path, []string{madeUp(i), "without_the_prefix"}[i%2])
+				r.wantStatus(t, 401, path, []string{madeUp(i), "without_the_prefix", ""}[i%3])
 			}
 			r.wantWrongKeys(t, 0, path)
 			r.wantStatus(t, 200, "/public", "").wantPassed(t, 3, 2)
@@ -133,14 +146,14 @@ func TestSecondValueGetsNoRevokedKeyPastAPublicRoute(t *testing.T) {
 		"a customer's key":          {headers: []header{bearer(pro), {"X_Api_Key", revoked}}},
 		"two Authorization headers": {headers: []header{{"Authorization", "Other x"}, bearer(revoked)}},
 		"an unrelated token":        {headers: []header{bearer(revoked), {"X-Api-Key", "x"}}},
-		"a malformed key":           {headers: []header{bearer(revoked), {"X-Api-Key", "sk_live_!"}}},
+		"a malformed key":           {headers: []header{bearer(revoked), {"X-Api-Key", "sk_live_é"}}},
 		"joined headers":            {headers: []header{{"X-Api-Key", "x, " + revoked}}},
 		"a second word":             {headers: []header{bearer(revoked + " x")}},
-		"no prefixes":               {more: "key_prefixes: []", headers: []header{bearer(revoked), {"X-Api-Key", "a:b"}}},
+		"prefixes":                  {more: "key_prefixes: [sk_]", headers: []header{bearer(revoked), {"X-Api-Key", "a:b"}}},
 		"limiting off":              {more: "limiting: off", headers: []header{bearer(revoked), {"X-Api-Key", unlisted}}},
 		"a malformed parameter":     {more: "key_from: [{query: k}]", query: "?k=%zz&k=" + revoked},
 		"a revoked ID": {
-			more: "key_from: [bearer, {trusted_header: X-Id}]", headers: []header{bearer(pro), {"X-Id", revoked}},
+			more: "key_from: [bearer, {trusted_header: X-Id}]\nkey_prefixes: [sk_]", headers: []header{bearer(pro), {"X-Id", revoked}},
 		},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
@@ -152,8 +165,8 @@ func TestSecondValueGetsNoRevokedKeyPastAPublicRoute(t *testing.T) {
 
 func TestPublicRouteWithSeveralValues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, files(t, closedPolicy("windows: [{limit: 2}]"), wrongKeyRoutes))
-		malformed, second := header{"Authorization", "Bearer sk_live_!"}, header{"Authorization", "Bearer " + unlisted}
+		r := newRig(t, files(t, closedPolicy("windows: [{limit: 2}]"), wrongKeyRoutes+"key_prefixes: [sk_live_]"))
+		malformed, second := header{"Authorization", "Bearer sk_live_é"}, header{"Authorization", "Bearer " + unlisted}
 		r.wantStatus(t, 200, "/public", "", malformed).wantPassed(t, 2, 1)
 		r.wantStatus(t, 200, "/public", "", malformed, header{"X-Api-Key", pro}).wantPassed(t, 10, 9)
 		r.wantStatus(t, 401, "/", "", malformed, header{"X-Api-Key", pro}, at("192.0.2.1"))

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 
 	"github.com/overten/sluice/customer/policy"
@@ -9,49 +8,50 @@ import (
 	"github.com/overten/sluice/limiter/keyname"
 )
 
-// This file chooses the tier for requests without a key. If the configuration names none, that is
-// usualAnonymousTier, or else the policy's default tier. If there is neither, each gateway counts
-// addresses by itself, with lastResortLimits.
-const (
-	usualAnonymousTier = keyname.AddressTier
-	lastResortLimits   = "=60/1m"
-)
+// lastResortLimits are those of an address if the gateway knows no tier for it.
+const lastResortLimits = "=60/1m"
 
 // An AnonymousTier says how requests without a key are counted.
 type AnonymousTier struct {
-	Named string        // to send to the nodes; "": they have no tier for addresses
-	Local *limiter.Tier // for the gateway's own count, if the nodes can't count an address
+	Named     string        // to send to the nodes; "": their default tier
+	Local     *limiter.Tier // for the gateway's own count, if the nodes can't count an address
+	OnlyLocal bool          // the policy has no tier for addresses, so the nodes aren't called
 }
 
-// AnonymousTier returns an error if the policy rules out Anonymous.Tier. Without a policy file, only
-// the nodes can tell whether a tier exists.
+// AnonymousTier returns the tier in Anonymous.Tier, or else the default tier. It returns an error if the
+// policy rules out Anonymous.Tier. Without a policy file, only the nodes know the tiers.
 func (c *Config) AnonymousTier() (AnonymousTier, error) {
-	named := cmp.Or(c.Anonymous.Tier, usualAnonymousTier)
-	tier, err := c.Policy.OfCall(named)
+	p, named := c.Policy, c.Anonymous.Tier
+	if named == "" && !p.BuiltIn() && p.DefaultTier() != nil {
+		named = p.DefaultTier().Name()
+	}
+	var tier *limiter.Tier
+	var err error
 	switch {
-	case err == nil:
-	case c.Policy.BuiltIn() && policy.IsCallLimits(named):
+	case p.BuiltIn() && policy.IsCallLimits(named):
 		tier, err = policy.ParseCallLimits(named)
-	case c.Policy.BuiltIn() && errors.Is(err, policy.ErrUnknownTier):
+	case named == "" || p.BuiltIn() && mayBeTier(p, named):
 		tier, err = policy.ParseCallLimits(lastResortLimits)
-		return AnonymousTier{named, tier}, err
-	case c.Anonymous.Tier != "":
-	case c.Policy.DefaultTier() != nil:
-		tier, err = c.Policy.DefaultTier(), nil
+		return AnonymousTier{Named: named, Local: tier, OnlyLocal: !p.BuiltIn()}, err
 	default:
-		tier, err = policy.ParseCallLimits(lastResortLimits)
-		return AnonymousTier{Local: tier}, err
+		tier, err = p.OfCall(named)
 	}
 	if err != nil {
 		return AnonymousTier{}, err
 	}
-	return AnonymousTier{tier.Name(), tier}, nil
+	return AnonymousTier{Named: tier.Name(), Local: tier}, nil
+}
+
+// mayBeTier reports whether another policy than p could have a tier with this name.
+func mayBeTier(p *policy.Policy, name string) bool {
+	_, err := p.OfCall(name)
+	return err == nil || errors.Is(err, policy.ErrUnknownTier)
 }
 
 // Anonymous says how requests without a key are limited, by client address.
 type Anonymous struct {
 	// Tier that an address counts under, or limits such as "=60/1m". The node must have or allow it too.
-	// Empty: see anonymous.go.
+	// Empty: the default tier.
 	Tier string
 }
 
@@ -59,5 +59,5 @@ type Anonymous struct {
 func (c *Config) NodesCountAddresses() bool {
 	anonymous, _ := c.AnonymousTier()
 	r, _ := c.Policy.Resolve(keyname.AddressPrefix, anonymous.Named)
-	return anonymous.Named != "" && (r.Status == policy.Active || r.LookUp) // nodes skip the lookup of a gateway's addresses
+	return !anonymous.OnlyLocal && (r.Status == policy.Active || r.LookUp) // nodes skip the lookup of a gateway's addresses
 }

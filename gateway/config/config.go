@@ -50,7 +50,7 @@ type Config struct {
 	// may upload, and the limit for the headers while there is no decision. The built-in policy means that the
 	// gateway doesn't know the nodes' policy, so none of its limits apply.
 	Policy *policy.Policy
-	// KeyPrefixes are what API keys begin with, up to 20. Empty: a key may begin with anything.
+	// KeyPrefixes are what API keys begin with. Empty: a key may begin with anything.
 	KeyPrefixes []string
 	// KeyFrom has the places in which a request may have its key. Empty: a bearer token and X-Api-Key.
 	KeyFrom keysource.List
@@ -101,7 +101,7 @@ func Default() Config {
 		Timeout:       client.DefaultTimeout,
 		LookupTimeout: time.Second,
 		Policy:        policy.Default(),
-		KeyPrefixes:   []string{defaultKeyPrefix},
+		KeyPrefixes:   []string{sampleKeyPrefix},
 		SyncCeiling:   300 * time.Second,
 	}
 }
@@ -126,6 +126,3 @@ func (c *Config) ClientOptions() []client.Option {
 
 // ProxyName returns UpstreamProxy without its user and password, or "" if there is none.
 func (c *Config) ProxyName() string { return upstream.ProxyName(c.UpstreamProxy) }
-
-// defaultKeyPrefix is what API keys begin with, unless the configuration says otherwise.
-const defaultKeyPrefix = "sk_live_"

@@ -14,7 +14,7 @@ type CORS struct {
 	// Origins are those of the pages, such as https://app.example, or * alone for all pages. These pages may read
 	// the errors that the gateway writes, and their preflights reach the upstream without a key.
 	//
-	// If Origins is empty, all pages may read these errors, and a preflight is treated like any other request.
+	// If Origins is empty, all pages may read these errors, and a preflight needs a public route or a key in its query.
 	Origins []string
 }
 

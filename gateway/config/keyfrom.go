@@ -10,7 +10,49 @@ import (
 	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/internal/web/httptext"
+	"github.com/overten/sluice/limiter/contract"
 )
+
+// sampleKeyPrefix is what API keys begin with for a gateway that has neither a policy nor key_prefixes.
+const sampleKeyPrefix = "sk_live_"
+
+// How many entries key_prefixes may have, and how short and long each.
+const maxKeyPrefixes, minKeyPrefix, maxKeyPrefix = 20, 2, 64
+
+// keyPrefixes returns the valid prefixes in the list f, or the default for c if f is absent. c must
+// have its Policy and KeyFrom.
+func (d *decoder) keyPrefixes(f field, c *Config) (prefixes []string) {
+	if !f.Given() {
+		return c.defaultKeyPrefixes()
+	}
+	items, _ := d.Items(f)
+	if len(items) > maxKeyPrefixes {
+		d.Report(f, "must have at most %d entries, has %d", maxKeyPrefixes, len(items))
+		return nil
+	}
+	for _, item := range items {
+		var p string
+		switch {
+		case !d.text(item, &p):
+		case len(p) < minKeyPrefix || len(p) > maxKeyPrefix || !contract.WellFormedKey(p):
+			d.Report(item, "must be %d to %d characters long, contain only visible ASCII characters, and not begin with ip:", minKeyPrefix, maxKeyPrefix)
+		default:
+			prefixes = append(prefixes, p)
+		}
+	}
+	return prefixes
+}
+
+func (c *Config) defaultKeyPrefixes() []string {
+	switch l := c.Policy.KeyLookup(); {
+	case c.Policy.BuiltIn():
+		return []string{sampleKeyPrefix}
+	case l == nil, c.KeyFrom.Has(keysource.TrustedHeader): // the lookup's prefixes may be those of IDs, which no client may send
+		return nil
+	default:
+		return l.Prefixes
+	}
+}
 
 // keyFrom returns the sources in the list f, or nil if f is absent.
 func (d *decoder) keyFrom(f field) (sources keysource.List) {
@@ -76,7 +118,7 @@ func (c validator) keyFromProblems() (found []problem) {
 			report("this header is also listed as a header that any client may send: remove one of the two entries")
 		case s.Kind == keysource.TrustedHeader && len(c.KeyPrefixes) == 0 && c.clientsSendKeys():
 			report("a client could send a customer's ID as its API key, and be taken for that customer: " +
-				"set key_prefixes to a prefix that no ID has, or keep only trusted_header in key_from")
+				"set key_prefixes to what your keys begin with and no ID does, such as [sk_live_], or keep only trusted_header in key_from")
 		}
 	}
 	if i := slices.IndexFunc(c.KeyFrom, isUnusualSource); i >= 0 && c.UpstreamKey != "" && c.UpstreamKeyHeader == "" {

@@ -99,10 +99,8 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	d.text(m.Get("upstream_proxy"), &c.UpstreamProxy)
 	anonymous, _ := d.Mapping(m.Get("anonymous"), "tier")
 	d.text(anonymous.Get("tier"), &c.Anonymous.Tier)
-	if f := m.Get("key_prefixes"); f.Given() {
-		c.KeyPrefixes = d.texts(f, "")
-	}
 	c.KeyFrom = d.keyFrom(m.Get("key_from"))
+	c.KeyPrefixes = d.keyPrefixes(m.Get("key_prefixes"), c)
 	c.OnDenial = d.lockout(m.Get("on_denial"))
 	c.Charge = d.charge(m.Get("charge"))
 	d.cors(m.Get("cors"), &c.CORS)

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/contract"
 )
 
 // Validate returns an error with one line for each problem of c, or nil. Texts that look like API keys are masked in it.
@@ -37,11 +35,7 @@ type validator struct{ *Config }
 // redact replaces what looks like an API key in the fields and texts of found, because a configuration may have one
 // by mistake. It changes found in place.
 func (c validator) redact(found []problem) {
-	prefixes := []string{defaultKeyPrefix}
-	if len(c.keyProblems()) == 0 {
-		prefixes = append(prefixes, c.KeyPrefixes...)
-	}
-	keys := apikey.NewForm(prefixes)
+	keys := apikey.NewForm(c.KeyPrefixes)
 	for i, p := range found {
 		if strings.Contains(p.Field, "@") { // after a typo, the URL of upstream_proxy can be read as a field's name
 			p.Field = address.Redact(p.Field)
@@ -77,7 +71,6 @@ func (c validator) problems() []problem {
 			report(yamlfile.Index("trusted_proxies", i), "must be a network such as 10.0.0.0/8")
 		}
 	}
-	found = append(found, c.keyProblems()...)
 	found = append(found, c.keyFromProblems()...)
 	found = append(found, c.keyHeaderProblems()...)
 	if err := upstream.CheckProxy(c.UpstreamProxy); err != nil {
@@ -97,7 +90,7 @@ func (c validator) problems() []problem {
 			"remove the prefixes, or set default_tier or require_known_keys in the policy")
 	case c.Policy.KeyLookup() != nil:
 		report("policy", "keys that don't match key_lookup.prefixes would have no tier: set default_tier or require_known_keys in the policy, "+
-			"or set key_prefixes to the same prefixes")
+			"or remove key_prefixes")
 	default:
 		report("policy", "keys that are not listed in the policy would have no tier: set default_tier or require_known_keys in the policy")
 	}
@@ -108,27 +101,6 @@ func (c validator) problems() []problem {
 		report("anonymous.tier", "%v", err)
 	}
 	return slices.Concat(found, c.modelProblems(), c.routeProblems(), c.lockoutProblems(), c.chargeProblems())
-}
-
-// How many prefixes of keys there may be, and how short and long each.
-const maxKeyPrefixes, minKeyPrefix, maxKeyPrefix = 20, 2, 64
-
-// keyProblems returns the problems of c.KeyPrefixes, or nil: there are too many, or one has a wrong length or a character that no
-// key has.
-func (c validator) keyProblems() []problem {
-	if len(c.KeyPrefixes) > maxKeyPrefixes {
-		return []problem{{Field: "key_prefixes", Text: fmt.Sprintf("must have at most %d entries, has %d", maxKeyPrefixes, len(c.KeyPrefixes))}}
-	}
-	var found []problem
-	for i, p := range c.KeyPrefixes {
-		if len(p) < minKeyPrefix || len(p) > maxKeyPrefix || contract.KeyOf(http.Header{"X-Api-Key": {p}}) != p {
-			found = append(found, problem{
-				Field: yamlfile.Index("key_prefixes", i),
-				Text:  fmt.Sprintf("must be %d to %d characters long, and contain only letters, digits and -._~+/=", minKeyPrefix, maxKeyPrefix),
-			})
-		}
-	}
-	return found
 }
 
 // tierProblems returns the problems of the tiers that may use a route or a model. at is their field.

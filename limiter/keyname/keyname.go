@@ -52,8 +52,8 @@ const MaxUnverifiedWait = time.Minute
 // the application is never asked about.
 func IsUnverifiedKey(key string) bool { return strings.HasSuffix(key, unverifiedSuffix) }
 
-// AddressPrefix begins the key of a client's address. It has a colon, so no key that the gateway
-// accepts from a client begins with it.
+// AddressPrefix begins the key of a client's address. The gateway and the middleware accept no key from
+// a client that begins with it.
 const AddressPrefix = "ip:"
 
 // AddressKey returns the key under which requests from a are counted: AddressPrefix and the address. All
@@ -68,10 +68,6 @@ func AddressKey(a netip.Addr) string {
 	}
 	return AddressPrefix + netip.PrefixFrom(a, 64).Masked().String()
 }
-
-// AddressTier is the tier that a gateway tries for addresses unless it is told another. A policy
-// doesn't need it: the gateway then names no tier, or counts addresses by itself.
-const AddressTier = "pro"
 
 // IsAddress reports whether a key from the gateway is a client's address, which the
 // application is never asked about.

@@ -159,9 +159,6 @@ func (n *names) resolveText(key, tier string, last lastUse) (r policy.Resolution
 	}
 	if r.Known {
 		assumed = keyname.IsAddress(key) && r.Status == policy.Active && leavesTierToCall(&r) && last().Tier == nil
-		if _, ok := n.policy.Tier(keyname.AddressTier); ok && assumed {
-			tier = keyname.AddressTier // as gateways name it by default
-		}
 		r, err = n.withTierOfCall(r, tier, last)
 		return r, assumed, err
 	}

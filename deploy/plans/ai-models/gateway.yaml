@@ -1,6 +1,5 @@
 # Lumen serves OpenAI's API, and limits each model separately.
 policy: policy.yaml
-key_prefixes: [lm_]
 models:
   lumen-large: {input: 10, output: 10, meters: {requests: large-requests, tokens: large-tokens}}
   lumen-small*: {input: 1, output: 1, meters: {requests: small-requests, tokens: small-tokens}}

@@ -1,6 +1,5 @@
 # Chatterbox's apps name their user in X-User-Id. Each endpoint needs a route to get its own count.
 policy: policy.yaml
-key_prefixes: [cb_]
 routes:
   - pattern: POST /messages
     also:

@@ -1,7 +1,6 @@
 # Tickerly's clients send their key in a header of its own, or as the user name of basic authentication.
 policy: policy.yaml
 key_from: [{header: X-Tickerly-Key}, basic]
-key_prefixes: [tk_]
 charge: {meters: [credits], statuses: [2xx, 404]}
 routes:
   - pattern: /

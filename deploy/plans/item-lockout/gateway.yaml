@@ -1,6 +1,5 @@
 # Gridnest limits each sheet of each customer, and locks out whichever limit was exceeded.
 policy: policy.yaml
-key_prefixes: [gn_]
 on_denial: {lockout: 1}
 routes:
   # This pattern matches a sheet and every path under it.

@@ -1,7 +1,6 @@
 # Mapwright's clients send ?access_token=KEY or a bearer token. Each service has its own limit.
 policy: policy.yaml
 key_from: [{query: access_token}, bearer]
-key_prefixes: [mw_]
 anonymous: {tier: visitors}
 routes:
   - {pattern: /geocoding/, meters: {geocoding: 1}}

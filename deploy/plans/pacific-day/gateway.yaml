@@ -1,6 +1,5 @@
 # A route's cost is how many units of the daily quota a request uses.
 policy: policy.yaml
-key_prefixes: [rh_]
 routes:
   - {pattern: /search, cost: 100}
   - {pattern: POST /videos, cost: 1600}

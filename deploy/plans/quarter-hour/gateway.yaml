@@ -1,5 +1,4 @@
 # Reads count in the tier's windows like all requests, and also in a meter of their own.
 policy: policy.yaml
-key_prefixes: [pl_]
 routes:
   - {pattern: GET /, meters: {reads: 1}}

@@ -1,5 +1,4 @@
 # Every request takes one unit from the shop's bucket. A search also takes points.
 policy: policy.yaml
-key_prefixes: [cl_]
 routes:
   - {pattern: /search, meters: {points: 25}}

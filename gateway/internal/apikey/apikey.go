@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/overten/sluice/limiter/contract"
@@ -12,38 +14,33 @@ import (
 
 // A Form knows what API keys look like. It removes them from texts for the log.
 type Form struct {
-	like *regexp.Regexp // matches what looks like a key; nil if keys have no prefix
+	like *regexp.Regexp // matches what looks like a key
 }
+
+// usualPrefix marks a secret in many APIs, so every Form looks for it.
+const usualPrefix = "sk_live_"
 
 // distinctPrefix is the length from which a prefix is also searched within words. A shorter one occurs in ordinary
 // words, as sk_ does in task_1.
 const distinctPrefix = 8
 
-// NewForm returns the form of keys that begin with one of prefixes. Without prefixes any token may be a key, and
-// redact and InID then find none.
+// NewForm returns the form of keys that begin with one of prefixes. A key without a prefix can't be
+// recognized, so only RedactFor removes it.
 func NewForm(prefixes []string) *Form {
-	if len(prefixes) == 0 {
-		return &Form{}
-	}
-	forms := make([]string, len(prefixes))
-	for i, p := range prefixes {
-		forms[i] = regexp.QuoteMeta(p)
+	var forms []string
+	for _, p := range append(slices.Clip(prefixes), usualPrefix) {
+		form := regexp.QuoteMeta(p)
 		if len(p) < distinctPrefix {
-			forms[i] = `(?:\b|%[0-9A-Fa-f]{2})` + forms[i]
+			form = `(?:\b|%[0-9A-Fa-f]{2})` + form
 		}
+		forms = append(forms, form)
 	}
-	// A key may have full stops in it. One behind it belongs to the sentence.
-	like := regexp.MustCompile(`(` + strings.Join(forms, "|") + `)(?:\.*[A-Za-z0-9_~+/=%-])*`)
-	return &Form{like}
+	// A key may have punctuation in it. Punctuation behind it belongs to the sentence.
+	return &Form{regexp.MustCompile(`(` + strings.Join(forms, "|") + `)(?:[!-~]*[A-Za-z0-9_~+/=%-])?`)}
 }
 
 // Redact returns s with "…" in place of the rest of each API key, behind the key's prefix.
-func (f *Form) Redact(s string) string {
-	if f.like == nil {
-		return s
-	}
-	return f.like.ReplaceAllString(s, "$1…")
-}
+func (f *Form) Redact(s string) string { return f.like.ReplaceAllString(s, "$1…") }
 
 // maxSecrets limits how often RedactFor searches a text. The longest usual credentials, those of
 // Digest and OAuth 1, have about a dozen words.
@@ -57,11 +54,25 @@ func (f *Form) RedactFor(h http.Header, s string, secrets ...string) string {
 	if len(secrets) > maxSecrets {
 		return "…"
 	}
-	return f.Redact(hide(s, secrets))
+	return f.Redact(hide(s, withOtherSpellings(secrets)))
+}
+
+// withOtherSpellings adds the secrets as errors quote them, and as they look in a decoded path.
+func withOtherSpellings(secrets []string) []string {
+	for _, secret := range secrets {
+		quoted := strconv.Quote(secret)
+		decoded, _ := url.PathUnescape(secret)
+		for _, other := range [...]string{quoted[1 : len(quoted)-1], decoded} {
+			if other != secret {
+				secrets = append(secrets, other)
+			}
+		}
+	}
+	return secrets
 }
 
 // InID reports whether a request id contains an API key. Such an id must not be used, as ids are logged.
-func (f *Form) InID(id string) bool { return f.like != nil && f.like.MatchString(id) }
+func (f *Form) InID(id string) bool { return f.like.MatchString(id) }
 
 // LongSecret is the length from which a secret is also found within words.
 const LongSecret = 16

@@ -15,7 +15,8 @@ func TestRedact(t *testing.T) {
 		{[]string{"sk_live_"}, "sk_live_", "sk_live_…"},
 		{[]string{"sk_live_"}, "idsk_live_a.b/c d", "idsk_live_… d"},
 		{[]string{"sk_", "pat-"}, "task_1 of sk_a, pat-b and %3Dsk_c", "task_1 of sk_…, pat-… and %3Dsk_…"},
-		{nil, "sk_live_a", "sk_live_a"},
+		{[]string{"ab:"}, `key "ab:c!d:fx": unknown`, `key "ab:…": unknown`},
+		{nil, "sk_live_a and ab_c", "sk_live_… and ab_c"},
 	} {
 		if got := NewForm(test.prefixes).Redact(test.s); got != test.want {
 			t.Errorf("%q with %q: %q, want %q", test.s, test.prefixes, got, test.want)
@@ -30,6 +31,9 @@ func TestRedactWhatWasShown(t *testing.T) {
 	for _, test := range []struct{ authorization, s, want string }{
 		{"Bearer " + long, "x" + long + "x", "x…x"},
 		{"Bearer a", "/a/a/b and a task", "/…/…/b and … task"},
+		{`Token token="abc", nonce="1"`, "/abc", "/…"},
+		{`Bearer a"b\c`, `header "a\"b\\c"`, `header "…"`},
+		{"Bearer a%41b", "/aAb", "/…"},
 		{"", "/a", "/a"},
 	} {
 		h := http.Header{"Authorization": {test.authorization}}

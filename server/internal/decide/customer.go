@@ -40,18 +40,28 @@ func (r *resolver) isCustomerOfGateway(item *Item) bool {
 	return r.isFromGateway(item) && keyname.IsAPIKey(item.Key) && r.rules.policy.KeyLookup().Covers(item.Key)
 }
 
-// planOfAddress returns the plan of a client's address for which a gateway has named no tier.
-func planOfAddress(p *policy.Policy) account.Plan {
-	if p.DefaultTier() == nil {
-		return account.Plan{}
-	}
-	return account.Plan{Tier: p.DefaultTier(), Status: policy.Active}
+// isAddressWithoutTier reports whether a gateway has sent a client's address and named no tier, as one
+// without a policy does.
+func (r *resolver) isAddressWithoutTier(item *Item) bool {
+	return item.Tier == "" && keyname.IsAddress(item.Key) && r.callerIsGateway()
 }
 
+// resolutionOfAddress gives such an address the default tier, if there is one. It needn't be a known
+// key, because the gateway would otherwise serve it with limits of its own choice.
+func resolutionOfAddress(p *policy.Policy) policy.Resolution {
+	if p.DefaultTier() == nil {
+		return policy.Resolution{}
+	}
+	return policy.Resolution{Tier: p.DefaultTier(), Status: policy.Active}
+}
+
+// guessedAddressTier is the tier that a gateway of 0.6.0 without a policy tries first for an address.
+const guessedAddressTier = "pro"
+
 // unknownTier returns the error of an item that has no tier. It counts and logs that, unless a gateway is
-// finding out which tier there is for addresses, in which case no request fails.
+// finding out whether there is a tier for addresses, in which case no request fails.
 func (r *resolver) unknownTier(item *Item, place int, cause error) error {
-	isGuess := (item.Tier == "" || item.Tier == keyname.AddressTier) && keyname.IsAddress(item.Key) && r.callerIsGateway()
+	isGuess := (item.Tier == "" || item.Tier == guessedAddressTier) && keyname.IsAddress(item.Key) && r.callerIsGateway()
 	if !isGuess {
 		r.recordUnknownTier(item.Tier)
 	}
@@ -63,8 +73,6 @@ func (r *resolver) unknownTier(item *Item, place int, cause error) error {
 func (r *resolver) startCustomer(it *resolved, item *Item, of *policy.Resolution) error {
 	plan := account.OfKey(of)
 	switch fromGateway := r.isFromGateway(item); {
-	case of.LookUp && !fromGateway && keyname.IsAddress(item.Key) && r.callerIsGateway():
-		plan = planOfAddress(r.rules.policy)
 	case of.LookUp && !fromGateway:
 		return r.startLookup(it, item)
 	case of.LookUp, fromGateway && item.Organization != "" && !of.Known && of.Status == policy.Active:
