@@ -52,14 +52,13 @@ policy: policy.yaml
 #     key_from: [bearer, {header: X-Api-Key}, basic, {scheme: Token}, {query: api_key}]
 # See "API keys" in sluice-gateway.md.
 
-# The prefixes that your API keys begin with. With [], a key can begin with anything.
-# Read "API keys" in sluice-gateway.md before you use [].
-key_prefixes: [sk_live_]
+# The prefixes that your API keys begin with. By default, a key can begin with anything,
+# unless the policy has key_lookup.prefixes. Without a policy, the default is this example:
+#     key_prefixes: [sk_live_]
 
 # Requests without a key are counted by the client's IP address, with the limits of
-# this tier. The default is the tier `pro` if the policy has one, and otherwise the
-# policy's default tier. If there is no such tier, each address gets 60 requests a
-# minute. These requests still get 401 unless their route is public.
+# this tier. The default is the policy's default tier. If there is none, each address
+# gets 60 requests a minute. These requests still get 401 unless their route is public.
 #
 # We recommend a separate tier for addresses. Add that tier to the policy of both the
 # nodes and the gateway. If the policy has call_limits, you can write limits such as
@@ -75,7 +74,8 @@ trusted_proxies: []
 # CORS: the origins of web pages that may call your API from a browser.
 #     cors: {origins: ["https://app.example"]}
 # Preflight requests from these origins don't need a key. Without this setting, scripts
-# on any origin can read the gateway's errors, but preflights need a public route.
+# on any origin can read the gateway's errors, but preflights need a public route or a
+# key in their query.
 
 # Your own error messages. Name each entry after an error code in contract.md:
 #     refusals:

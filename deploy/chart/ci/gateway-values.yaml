@@ -22,7 +22,6 @@ gateway:
   upstreamKey: {name: provider-key}
   nodes: {clientSecret: gateway-client-tls}
   config:
-    anonymous: {tier: free}
     trusted_proxies: [10.244.0.0/16]
   extraArgs: [--access-log=-]
   networkPolicy:

@@ -9,7 +9,7 @@ limiter: [127.0.0.1:7070, 127.0.0.2:7070, 127.0.0.3:7070] # the --grpc addresses
 # policy: policy.yaml # the same file
 
 trusted_proxies: [127.0.0.1/32] # your proxy, and any load balancer in front of it
-key_prefixes: []                # API keys can begin with anything
+key_prefixes: []                # API keys can begin with anything. Remove this line if you set policy
 errors: pass                    # clients get your API's own 5xx bodies too
 cors: {origins: ["*"]}          # forward CORS preflights, so that your API can answer them
 sync_ceiling: 24h               # the longest that a response, such as an event stream, can last

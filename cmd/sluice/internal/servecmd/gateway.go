@@ -100,7 +100,7 @@ upload limits, and returns errors in the format that docs/contract.md describes.
 
 Without --config, clients send their API key as a bearer token or in X-Api-Key, and keys must begin
 with sk_live_. The gateway then calls the node at 127.0.0.1:7070 and enforces no concurrency limits.
-To change that, set key_from, key_prefixes, limiter and routes in the configuration file. The file
+To change that, set policy, key_from, limiter and routes in the configuration file. The file
 also says whether to fail open or fail closed when no node responds. See docs/sluice-gateway.md.
 
 The gateway reloads its configuration and policy when the files change, and on SIGHUP. If a file is
