@@ -200,7 +200,7 @@ func (f *foreignAPI) setLimits(h http.Header, limits admit.Limits, windows []cli
 // tightestMeter returns the meter that has the fewest units left among those with these names, or nil.
 func tightestMeter(limits admit.Limits, names ...string) (tightest *admit.MeterLimit) {
 	for i, m := range limits.Meters {
-		if m.Limit > 0 && slices.Contains(names, m.Name) && (tightest == nil || m.Remaining < tightest.Remaining) {
+		if slices.Contains(names, m.Name) && (tightest == nil || m.Remaining < tightest.Remaining) {
 			tightest = &limits.Meters[i]
 		}
 	}

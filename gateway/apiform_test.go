@@ -100,16 +100,13 @@ func TestHeadersOfTheAPIs(t *testing.T) {
 	})
 }
 
-// Without a decision the headers about tokens are the last that are known, in the form of the API.
-func TestTokensInAnOutage(t *testing.T) {
+func TestNoTokensAreShownInAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{})
 		r.post(t, chatPath, free, chat)
 		_ = r.client.Close()
 		res := r.post(t, chatPath, free, chat)
-		reset, err := time.ParseDuration(res.header.Get("X-Ratelimit-Reset-Tokens"))
-		if res.status != 503 || res.number(t, "X-Ratelimit-Remaining-Tokens") != 890 || res.number(t, "X-Ratelimit-Remaining-Requests") != 9 ||
-			err != nil || reset.Round(time.Hour) != time.Hour {
+		if res.wantUncounted(t); res.status != 503 {
 			t.Errorf("status %d, %v", res.status, res.header)
 		}
 	})

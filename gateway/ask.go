@@ -64,7 +64,7 @@ func (q *inquiry) decide() admit.Verdict {
 	case q.needsNodesStatus():
 		return q.askForStatus(&req)
 	case q.unlimited(rules):
-		return admit.Local(&req, client.Decision{Allowed: true}) // undecided, so the last known numbers are shown
+		return admit.Local(&req, client.Decision{Allowed: true})
 	}
 	begun := time.Now()
 	verdict := q.count(req)

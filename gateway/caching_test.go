@@ -65,7 +65,9 @@ func TestResponseToAKeyIsPrivate(t *testing.T) {
 		} {
 			for _, path := range []string{"/", "/jobs", "/public"} {
 				res := r.wantStatus(t, 200, path+"?"+shared+query, "", headers...)
-				res.wantHeaders(t)
+				if path != "/jobs" { // which is unlimited
+					res.wantHeaders(t)
+				}
 				res.wantHeader(t, "Cache-Control", "private, max-age=60")
 				res.wantHeader(t, "Cdn-Cache-Control", "no-store")
 				res.wantHeader(t, "Surrogate-Control", "no-store")
@@ -120,8 +122,11 @@ func TestPublicResponseIsSharedOnlyWithoutLimitHeaders(t *testing.T) {
 			res.wantHeader(t, "Vary", "")
 			wantNoLimits(t, res)
 
-			res = r.wantStatus(t, 200, path, "")
-			res.wantHeaders(t)
+			if res = r.wantStatus(t, 200, path, ""); path == "/health" { // which is unlimited
+				res.wantUncounted(t)
+			} else {
+				res.wantHeaders(t)
+			}
 			res.wantHeader(t, "Cache-Control", "private")
 
 			// These could update a response that a cache shares.

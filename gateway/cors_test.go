@@ -255,7 +255,11 @@ func TestOwnRefusals(t *testing.T) {
 			{"/gone", pro, 410, "It is gone.", "text/plain; charset=utf-8"},
 		} {
 			res := r.request(t, "GET", test.path, test.key, nil)
-			res.wantHeaders(t)
+			if test.key == suspended {
+				res.wantUncounted(t)
+			} else {
+				res.wantHeaders(t)
+			}
 			if res.status != test.status || string(res.body) != test.body || res.header.Get("Content-Type") != test.typ || res.header.Get("Content-Digest") != "" {
 				t.Errorf("%s: status %d, %q, %v", test.path, res.status, res.body, res.header)
 			}

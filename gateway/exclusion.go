@@ -66,7 +66,7 @@ func alwaysUses(in *request, rule *route.Rule, meter string) bool {
 		(meter == rule.PlainUsage || meter == rule.Usage && !in.rules.HasFreeModel())
 }
 
-// verdict returns the denial of req. It is undecided, so the response shows the last known numbers.
+// verdict returns the denial of req. The nodes aren't asked, so it has no numbers.
 func (e *exclusion) verdict(req *admit.Request) admit.Verdict {
 	d := client.Decision{Reason: client.NotInPlan, Subject: e.subject, DeniedBy: e.meter}
 	if e.meter == "" {

@@ -3,7 +3,6 @@ package gateway
 import (
 	"crypto/x509"
 
-	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/gateway/internal/tokens"
 )
 
@@ -18,9 +17,6 @@ const (
 	ReadHeaderTimeout   = readHeaderTimeout
 	StreamOptionsMemory = tokens.StreamOptionsMemory
 )
-
-// RememberOnly makes the gateway keep the last numbers of so few keys. Call it before the first request.
-func (g *Gateway) RememberOnly(keys int) { g.rules.Load().known = admit.NewLastKnown(keys) }
 
 // WaitsForLeases reports whether Serve has reached its last step, in which it waits for requests
 // to settle their leases.

@@ -27,12 +27,12 @@ func (c *caller) fallbackVerdict(req *admit.Request, v admit.Verdict) admit.Verd
 			return deny(req, client.LookupPending)
 		}
 	}
-	if account.HidesReset(d.Remaining, d.Reset) {
-		d.Reset, d.ResetAt = contract.LookupRetryAfter, time.Time{}
+	if account.HidesNumbers(d.Remaining, d.Reset) {
+		d.Limit, d.Reset, d.ResetAt = 0, 0, time.Time{}
 	}
 	for name, m := range d.Meters {
-		if account.HidesReset(m.Remaining, m.Reset) {
-			m.Reset, m.ResetAt = contract.LookupRetryAfter, time.Time{}
+		if account.HidesNumbers(m.Remaining, m.Reset) {
+			m.Limit, m.Reset, m.ResetAt = 0, 0, time.Time{}
 			d.Meters[name] = m
 		}
 	}

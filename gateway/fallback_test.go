@@ -57,7 +57,7 @@ func TestTheFallbackNeverAnnouncesALongWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newFallbackRig(t, "hourly")
 		last := r.post(t, "/", customer, "")
-		if reset := last.number(t, "X-RateLimit-Reset"); last.status != 200 || reset > time.Now().Unix()+2 {
+		if last.wantUncounted(t); last.status != 200 {
 			t.Errorf("the last unit: got %d, %v", last.status, last.header)
 		}
 		r.post(t, "/", customer, "").wantUnverified(t)

@@ -116,9 +116,7 @@ func TestUnknownKey(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) { c.Policy = p }})
 		res := r.request(t, "GET", "/", unlisted, nil)
 		res.wantError(t, contract.InvalidAPIKey)
-		if got := res.number(t, contract.HeaderRemaining); got != 0 {
-			t.Errorf("remaining is %d, want 0", got)
-		}
+		res.wantUncounted(t)
 	})
 }
 
@@ -244,9 +242,7 @@ func TestLimiterOutOfReach(t *testing.T) {
 			if wait := res.number(t, contract.HeaderRetryAfter); wait < 30 || wait > 60 {
 				t.Errorf("%s: Retry-After is %d, want 30 to 60", path, wait)
 			}
-			if got := res.number(t, contract.HeaderLimit); got != 60 {
-				t.Errorf("%s: limit is %d, want the tier's", path, got)
-			}
+			res.wantUncounted(t)
 		}
 	})
 	runInBubble(t, "open", func(t *testing.T) {
@@ -256,7 +252,7 @@ func TestLimiterOutOfReach(t *testing.T) {
 			upstream: func(_ http.ResponseWriter, r *http.Request) { lease <- r.Header.Get(gateway.LeaseHeader) },
 		})
 		res := r.request(t, "POST", "/run", pro, nil, header{gateway.LeaseHeader, "forged"})
-		res.wantHeaders(t)
+		res.wantUncounted(t)
 		if got := <-lease; res.status != 200 || got != "" {
 			t.Errorf("status %d, lease %q", res.status, got)
 		}
@@ -266,8 +262,7 @@ func TestLimiterOutOfReach(t *testing.T) {
 	})
 }
 
-// Without a decision the headers have the last known numbers of the key.
-func TestLastKnownHeaders(t *testing.T) {
+func TestAFailedCallRepeatsNoEarlierNumbers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failing failingLimiter
 		r := newRig(t, setup{limiter: func(c *client.Client) gateway.Limiter {
@@ -278,9 +273,7 @@ func TestLastKnownHeaders(t *testing.T) {
 		failing.err = &client.Error{Code: contract.InternalError, Message: "for " + free}
 		res := r.request(t, "GET", "/", free, nil)
 		res.wantError(t, contract.InternalError)
-		if got := res.number(t, contract.HeaderRemaining); got != 9 {
-			t.Errorf("remaining is %d, want 9", got)
-		}
+		res.wantUncounted(t)
 		if r.logs.count("the limiter rejected the call") != 1 || strings.Contains(r.logs.String(), free) {
 			t.Errorf("log is %s", r.logs)
 		}

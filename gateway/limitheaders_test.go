@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -39,5 +41,17 @@ tiers:
 			res.wantHeader(t, "X-RateLimit-Limit-Exports", "")
 		}
 		r.wantStatus(t, 200, "/", free).wantPassed(t, 5, 4)
+	})
+}
+
+func TestAnUncountedRequestGetsNoNumbers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, setup{config: func(c *config.Config) {
+			c.Routes = []route.Rule{{Pattern: "/account", Unlimited: true}}
+		}})
+		r.wantStatus(t, 200, "/", free).wantPassed(t, 10, 9)
+		r.wantStatus(t, 200, "/account", free).wantUncounted(t)
+		r.wantStatus(t, 403, "/", suspended).wantUncounted(t)
+		r.wantStatus(t, 401, "/", revoked).wantUncounted(t)
 	})
 }

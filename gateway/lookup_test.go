@@ -113,7 +113,7 @@ func TestLookupRejectsKeysWithoutTheNodes(t *testing.T) {
 				if time.Since(start) >= gateway.PromptSilence {
 					t.Error("the gateway waited for the prompt")
 				}
-				if got.wantHeaders(t); got.status != (contract.Error{Code: test.code}).Status() ||
+				if got.wantUncounted(t); got.status != (contract.Error{Code: test.code}).Status() ||
 					got.header.Get("Retry-After") != test.retryAfter || !strings.Contains(string(got.body), `"error":{`) {
 					t.Errorf("a model's route: %d with Retry-After %q, %s", got.status, got.header.Get("Retry-After"), got.body)
 				}
@@ -205,7 +205,6 @@ func TestSlowLookupDeniesAndFinishesInTheBackground(t *testing.T) {
 func TestUnverifiedKeysGetTheDefaultTier(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{}, "on_failure: default_tier", "default_tier: free\nrequire_known_keys: true")
-		r.gateway.RememberOnly(2)
 		r.app.Set(customer, `{"tier": "pro"}`)
 		r.post(t, "/", customer, "").wantPassed(t, 60, 59)
 		r.post(t, "/", unlisted, "").wantError(t, contract.InvalidAPIKey)
@@ -216,16 +215,7 @@ func TestUnverifiedKeysGetTheDefaultTier(t *testing.T) {
 			r.post(t, "/", key, "").wantPassed(t, 10, 9)
 			r.post(t, "/run", key, "").wantPassed(t, 10, 8)
 		}
-		r.post(t, "/unlimited", customer, "").wantPassed(t, 60, 59) // its numbers weren't pushed out
 		r.logs.want(t, "a key lookup failed", 1)
-	})
-}
-
-func TestUnlimitedRouteShowsLookedUpLimits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newLookupRig(t, setup{}, "", "")
-		r.app.Set(customer, `{"limits": "=77/1m"}`)
-		r.post(t, "/unlimited", customer, "").wantPassed(t, 77, 77)
 	})
 }
 

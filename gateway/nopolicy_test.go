@@ -134,14 +134,9 @@ func TestNoLimitIsInventedForHeaders(t *testing.T) {
 		}}, route.Rule{Pattern: "/v1/models", API: modelapi.OpenAI})
 		r.request(t, "GET", "/", pro, nil)
 		limiter.err = client.ErrUndecided
-		if res := r.request(t, "GET", "/", pro, nil); res.status != 503 || res.number(t, contract.HeaderLimit) != 600 {
-			t.Errorf("a known key gets %d %v", res.status, res.header)
-		}
-		for _, key := range []string{free, unlisted} {
-			if res := r.request(t, "GET", "/v1/models", key, nil); strings.Contains(strings.ToLower(fmt.Sprint(res.header)), "limit:[") ||
-				res.header.Get("X-Ratelimit-Limit-Requests") != "" {
-				t.Errorf("the new key %q gets %v", key, res.header)
-			}
+		for _, key := range []string{pro, free, unlisted} {
+			r.request(t, "GET", "/", key, nil).wantUncounted(t)
+			r.request(t, "GET", "/v1/models", key, nil).wantUncounted(t)
 		}
 	})
 }

@@ -113,7 +113,7 @@ func TestAKeyWithOnlyItsOrganizationsLimits(t *testing.T) {
 	forListedAndLookedUp(t, s, func(t *testing.T, r *rig) {
 		lines := r.logAccess(t)
 		r.post(t, chatPath, anna, chat).wantPassed(t, 4, 3)
-		r.request(t, "GET", "/unlimited", ben, nil).wantPassed(t, 4, 3)
+		r.wantStatus(t, 200, "/unlimited", ben).wantUncounted(t)
 		r.request(t, "GET", "/team", ben, nil).wantPassed(t, 4, 2)
 		r.request(t, "GET", "/own", ben, nil).wantMessage(t, 403, "The tier of this API key's organization may not use this endpoint.")
 		r.post(t, "/", ben, strings.Repeat("x", 2000)).wantError(t, contract.PayloadTooLarge)

@@ -199,7 +199,7 @@ func TestUnlimitedRoute(t *testing.T) {
 			if res := r.request(t, "GET", "/health", "", nil); res.status != http.StatusOK {
 				t.Fatalf("probe %d: status %d, %s", i, res.status, res.body)
 			} else if i == 0 {
-				res.wantHeaders(t)
+				res.wantUncounted(t)
 			}
 		}
 		if res := r.request(t, "GET", "/mine", pro, nil); res.status != http.StatusOK {
@@ -211,22 +211,6 @@ func TestUnlimitedRoute(t *testing.T) {
 			t.Errorf("the limiter was asked %+v", asked)
 		}
 		r.request(t, "GET", "/mine", "", nil).wantError(t, contract.InvalidAPIKey)
-	})
-}
-
-// Responses without a decision show the last known numbers of a key, also after a new customer was added.
-func TestReloadKeepsTheLastKnownNumbers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := follow(t, setup{})
-		f.request(t, "GET", "/", pro, nil)
-		f.write(t, "policy.yaml", followedPolicy+listed(enterprise, "enterprise")+listed(free, "pro"))
-		f.awaitPolls()
-		f.wantChanges(t, 1)
-		_ = f.client.Close()
-		res := f.request(t, "GET", "/", pro, nil)
-		if res.wantError(t, contract.ServiceUnavailable); res.number(t, contract.HeaderRemaining) != 59 {
-			t.Error(res.header)
-		}
 	})
 }
 

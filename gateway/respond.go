@@ -36,7 +36,7 @@ func (out *responder) begin(verdict *admit.Verdict, asked bool) {
 	h.Set(contract.HeaderRequestID, in.id)
 	conn.public, conn.keyHeaders = m.rule.Public || m.preflight, in.rules.keyHeaders
 	conn.keyed = in.key.Text != "" || in.rules.hasCredentials(in.http)
-	limits := numbersToShow(in.rules, m, verdict, now)
+	limits := numbersToShow(in.rules, &m.caller, verdict)
 	out.writer.KeepHeaders(limits.Set(h, now))
 	if asked {
 		conn.limits = limitHeaders(m.api, limits, verdict.Decision, now)

@@ -383,13 +383,33 @@ func (r result) wantError(t testing.TB, code contract.Code) contract.Body {
 	if got := r.header.Get("Content-Type"); got != "application/json" {
 		t.Errorf("Content-Type is %q", got)
 	}
-	r.wantHeaders(t)
+	if r.header.Get(contract.HeaderLimit) == "" && mayPrecedeCounting(r.status) {
+		r.wantUncounted(t)
+	} else {
+		r.wantHeaders(t)
+	}
 	return body
 }
 
 var testsBegan = time.Now()
 
-// wantHeaders requires what every response has.
+// mayPrecedeCounting reports whether a request can get an error with this status without a decision about its limits.
+func mayPrecedeCounting(status int) bool {
+	return status != http.StatusTooManyRequests && status != http.StatusRequestTimeout && status != http.StatusBadGateway
+}
+
+// wantUncounted requires the headers of a response without a decision: no numbers in any format.
+func (r result) wantUncounted(t testing.TB) {
+	t.Helper()
+	for name, values := range r.header {
+		if strings.Contains(strings.ToLower(name), "ratelimit") {
+			t.Errorf("status %d: the client was sent %s: %s", r.status, name, values)
+		}
+	}
+	r.wantRequestID(t)
+}
+
+// wantHeaders requires what the response to every counted request has.
 func (r result) wantHeaders(t testing.TB) {
 	t.Helper()
 	limit, remaining := r.number(t, contract.HeaderLimit), r.number(t, contract.HeaderRemaining)
@@ -406,13 +426,18 @@ func (r result) wantHeaders(t testing.TB) {
 	if reset := r.number(t, contract.HeaderReset); reset < earliest-1 || reset > now+61 {
 		t.Errorf("status %d: reset is in %d s", r.status, reset-now)
 	}
-	if ids := r.header.Values(contract.HeaderRequestID); len(ids) != 1 || !contract.ValidRequestID(ids[0]) {
-		t.Errorf("status %d: request ids are %q", r.status, ids)
-	}
+	r.wantRequestID(t)
 	for name := range r.header {
 		if strings.Contains(strings.ToLower(name), "lease") {
 			t.Errorf("status %d: the client was sent %s", r.status, name)
 		}
+	}
+}
+
+func (r result) wantRequestID(t testing.TB) {
+	t.Helper()
+	if ids := r.header.Values(contract.HeaderRequestID); len(ids) != 1 || !contract.ValidRequestID(ids[0]) {
+		t.Errorf("status %d: request ids are %q", r.status, ids)
 	}
 }
 

@@ -1,10 +1,8 @@
 package gateway
 
 import (
-	"maps"
 	"net/http"
 
-	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/internal/tokens"
@@ -19,12 +17,10 @@ type rules struct {
 	routes     *route.Table
 	prices     *tokens.PriceList // nil: the configuration has no models
 	anonymous  config.AnonymousTier
-	addresses  *addressCounter   // counts addresses if the node cannot
-	preflights *addressCounter   // counts preflights, of which each request of a page may need one
-	usageReads *addressCounter   // counts reads of usage by key; nil: no route shows usage
-	wrongKeys  *addressCounter   // counts wrong keys if the nodes can't: see wrongkey.go
-	limits     map[string]uint32 // see shownLimits
-	known      *admit.LastKnown  // the last numbers of each key, for responses without a decision
+	addresses  *addressCounter // counts addresses if the node cannot
+	preflights *addressCounter // counts preflights, of which each request of a page may need one
+	usageReads *addressCounter // counts reads of usage by key; nil: no route shows usage
+	wrongKeys  *addressCounter // counts wrong keys if the nodes can't: see wrongkey.go
 
 	keyHeaders          string // that may have a key, as a list for Vary
 	defaultHost         route.Host
@@ -33,8 +29,7 @@ type rules struct {
 }
 
 // newRules returns the rules for cfg, or an error with the problems of cfg. It does not put them in force. old are the present
-// rules, or &rules{} at the start; never nil. The new rules share the counts of addresses with old. Unless the limits of tiers
-// have changed, they also share the last known numbers of each key.
+// rules, or &rules{} at the start; never nil. The new rules share the counts of addresses with old.
 func newRules(cfg config.Config, old *rules) (*rules, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -57,10 +52,6 @@ func newRules(cfg config.Config, old *rules) (*rules, error) {
 		return nil, err
 	}
 	r.keyHeaders, r.hasCustomers, r.nodesCountAddresses = cfg.KeyFrom.Vary(), cfg.Policy.HasCustomers(), cfg.NodesCountAddresses()
-	r.limits, r.known = shownLimits(cfg.Policy, r.anonymous), old.known
-	if r.known == nil || !maps.Equal(r.limits, old.limits) {
-		r.known = admit.NewLastKnown(admit.LastKnownKeys)
-	}
 	if r.usageReads, err = newUsageReads(cfg.Routes, old.usageReads); err != nil {
 		return nil, err
 	}

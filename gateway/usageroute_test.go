@@ -140,7 +140,7 @@ func TestUsageRouteCannotFloodTheNodes(t *testing.T) {
 			r.usage(t, free)
 		}
 		res := r.request(t, "GET", usagePath, free, nil)
-		if res.wantError(t, contract.RateLimitExceeded); res.number(t, "Retry-After") != 1 || r.calls.Load() != 10 {
+		if res.wantUncounted(t); res.status != 429 || res.number(t, "Retry-After") != 1 || r.calls.Load() != 10 {
 			t.Errorf("%d calls, header %v", r.calls.Load(), res.header)
 		}
 		r.request(t, "GET", "/", free, nil).wantPassed(t, 10, 9)

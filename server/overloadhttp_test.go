@@ -110,7 +110,7 @@ func wantSameRejection(t *testing.T, early, parsed rawResponse) {
 		if seconds, _ := strconv.Atoi(r.header.Get("Retry-After")); seconds < 30 || seconds > 60 {
 			t.Errorf("Retry-After is %d", seconds)
 		}
-		for _, varying := range []string{"Retry-After", "Date", "X-RateLimit-Reset"} {
+		for _, varying := range []string{"Retry-After", "Date"} {
 			clear(r.header.Values(varying))
 		}
 	}

@@ -56,29 +56,29 @@ type MeterLimit struct {
 	denies bool
 }
 
-// Limits returns the numbers for the response to a request of key, and remembers them. Without a
-// decision they are the last that are known, or else limit for requests and zeros for meters.
-//
-// organization is as in a Request. The keys that have one share its numbers.
-func (l *LastKnown) Limits(key, organization string, limit uint32, v *Verdict, now time.Time) Limits {
-	id := counter{key: key}
-	if organization != "" {
-		id = counter{organization: organization}
+// Limits returns the numbers for the response to v's request. There are none unless the request was
+// compared with its limits: without a decision, nobody knows what the key has left.
+func (v *Verdict) Limits() Limits {
+	d := &v.Decision
+	limits := Limits{denied: !v.Allowed}
+	if !contract.ShowsLimits(v.Reason.String()) {
+		return limits
 	}
-	limits := Limits{Requests: l.numbers(id, limit, v.Decision, now), denied: !v.Allowed}
+	if d.Limit > 0 {
+		limits.Requests = Numbers{contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}, d.ResetAt}
+	}
 	limits.Plain = limits.Requests
-	plain := contract.Plain{HasWindows: limits.Requests.Limit > 0, DeniedBy: v.Decision.DeniedBy}
+	plain := contract.Plain{HasWindows: d.Limit > 0, DeniedBy: d.DeniedBy}
 	named := v.meters
 	for i := range v.checks {
 		named = named.And(v.checks[i].Meters)
 	}
 	for name, units := range named.All() {
-		state := v.Decision.Meters[name]
-		id.meter = name
-		numbers := l.numbers(id, 0, v.decisionOf(state), now)
-		if v.Decided && state.Limit == 0 {
+		state := d.Meters[name]
+		if state.Limit == 0 {
 			continue
 		}
+		numbers := Numbers{contract.RateLimit{Limit: state.Limit, Remaining: state.Remaining, Reset: state.Reset}, state.ResetAt}
 		limits.Meters = append(limits.Meters, MeterLimit{numbers, name, state.Reason != client.NotDenied})
 		if plain.Prefers(name, units, numbers.RateLimit) {
 			limits.Plain = numbers
@@ -88,13 +88,6 @@ func (l *LastKnown) Limits(key, organization string, limit uint32, v *Verdict, n
 		limits.Plain = v.lockedNumbers(limits.Plain)
 	}
 	return limits
-}
-
-// decisionOf returns the state of one of v's meters as a decision.
-func (v *Verdict) decisionOf(m client.MeterState) client.Decision {
-	return client.Decision{
-		Limit: m.Limit, Remaining: m.Remaining, Reset: m.Reset, ResetAt: m.ResetAt, Reason: v.Reason, Exactness: v.Decision.Exactness,
-	}
 }
 
 // lockedNumbers returns the plain numbers for a client that a Lockout blocks, in place of shown. The lockout's meter

@@ -3,7 +3,6 @@ package httplimit
 import (
 	"errors"
 	"log/slog"
-	"maps"
 	"net/http"
 	"net/netip"
 	"time"
@@ -110,9 +109,9 @@ type Config struct {
 	// wait longer in a queue, their slots come free before they start.
 	RunTTL time.Duration
 
-	// Limits are what X-RateLimit-Limit says about a key as long as no decision about it is known, by tier. The entry
-	// "" is required and stands for all other tiers. They limit nothing: the limiter's policy does. nil: 10, and 60 for
-	// pro and 600 for enterprise. A limit of 0 leaves the headers out.
+	// Limits has no effect.
+	//
+	// Deprecated: A response without a decision has no rate limit headers.
 	Limits map[string]uint32
 
 	// Log gets failures, and never a key: each kind every 10 seconds at most, with the number of times and the details of
@@ -120,22 +119,11 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// contractLimits are the units a minute of the contract's tiers.
-var contractLimits = map[string]uint32{"": 10, "free": 10, "pro": 60, "enterprise": 600}
-
-// complete checks RunTTL and Limits, sets the defaults of Limits and Log, and gives c its own copy of Limits. The error
-// names the field that is wrong.
+// complete checks RunTTL, and sets the default of Log. The error names the field that is wrong.
 func (c *Config) complete() error {
 	if c.RunTTL < 0 || c.RunTTL > 0 && c.RunTTL < time.Second || c.RunTTL > 10*time.Minute {
 		return errors.New("httplimit: Config.RunTTL must be between 1s and 10m")
 	}
-	if c.Limits == nil {
-		c.Limits = contractLimits
-	}
-	if _, ok := c.Limits[""]; !ok {
-		return errors.New(`httplimit: Config.Limits[""] is missing`)
-	}
-	c.Limits = maps.Clone(c.Limits)
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}

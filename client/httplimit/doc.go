@@ -16,8 +16,9 @@
 //
 // # What clients see
 //
-// Every response has the header X-Request-Id. It also has X-RateLimit-Limit, X-RateLimit-Remaining and X-RateLimit-Reset,
-// unless the key's plan has no limit for the request: [contract.Plain] says which limit they describe.
+// Every response has the header X-Request-Id. It also has X-RateLimit-Limit, X-RateLimit-Remaining and X-RateLimit-Reset
+// if the limiter has compared the request with a limit: [contract.Plain] says which limit they describe. So they are
+// missing in an outage, and if the key is rejected.
 // A refusal is a JSON error, as package limiter/contract describes it, and has Retry-After if waiting helps.
 // A wait above 120 seconds also has X-Should-Retry: false. [Config].Refuse can write another body.
 // A gRPC or gRPC-Web call gets the error as a gRPC status, such as RESOURCE_EXHAUSTED.

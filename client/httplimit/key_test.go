@@ -41,8 +41,11 @@ func TestBearer(t *testing.T) {
 			r := request("GET")
 			r.Header = test.headers
 			w := serve(limited(t, limiter.Client(), cfg, nil), r)
-			wantLimit(t, w.Header(), "10", map[bool]string{true: "10", false: "9"}[test.want == ""])
+			if test.want != "" {
+				wantLimit(t, w.Header(), "10", "9")
+			}
 			if test.want == "" {
+				wantNoLimit(t, w.Header())
 				wantError(t, w, 401, contract.InvalidAPIKey)
 				if got := w.Header().Get("WWW-Authenticate"); got != `Bearer realm="api"` {
 					t.Errorf("WWW-Authenticate is %q", got)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -69,6 +70,19 @@ func wantLimit(t *testing.T, h http.Header, limit, remaining string) {
 	}
 	if got := h.Values(contract.HeaderReset); len(got) != 1 || got[0] == "" {
 		t.Errorf("%s is %q", contract.HeaderReset, got)
+	}
+	if got := h.Values(contract.HeaderRequestID); len(got) != 1 || !contract.ValidRequestID(got[0]) {
+		t.Errorf("%s is %q", contract.HeaderRequestID, got)
+	}
+}
+
+// wantNoLimit fails the test unless h has a request id, and no rate-limit header.
+func wantNoLimit(t *testing.T, h http.Header) {
+	t.Helper()
+	for name, values := range h {
+		if strings.HasPrefix(name, "X-Ratelimit-") {
+			t.Errorf("%s is %q, want no such header", name, values)
+		}
 	}
 	if got := h.Values(contract.HeaderRequestID); len(got) != 1 || !contract.ValidRequestID(got[0]) {
 		t.Errorf("%s is %q", contract.HeaderRequestID, got)

@@ -30,15 +30,14 @@ func wantMeter(t *testing.T, h http.Header, meter, want string) {
 	}
 }
 
-func TestEachResponseHasTheHeadersOfMeters(t *testing.T) {
+func TestEachDecisionHasTheHeadersOfMeters(t *testing.T) {
 	l := clienttest.New(t)
 	l.LimitMeter(apiKey, "tokens", 1000)
 	h := limited(t, l.Client(), taking(apiKey, client.Meter("tokens", 600).And(client.Meter("search", 1))), func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Del("X-RateLimit-Limit-Tokens")
 		w.Header().Add("X-RateLimit-Remaining-Tokens", "7") // as a proxy does
 	})
-	for _, status := range []int{http.StatusOK, http.StatusTooManyRequests, http.StatusServiceUnavailable} {
-		l.SetDown(status == http.StatusServiceUnavailable)
+	for _, status := range []int{http.StatusOK, http.StatusTooManyRequests} {
 		w := serve(h, request(http.MethodGet))
 		if w.Code != status {
 			t.Errorf("answered %d, want %d", w.Code, status)
@@ -46,6 +45,8 @@ func TestEachResponseHasTheHeadersOfMeters(t *testing.T) {
 		wantMeter(t, w.Header(), "tokens", "400/1000")
 		wantMeter(t, w.Header(), "search", "")
 	}
+	l.SetDown(true)
+	wantNoLimit(t, serve(h, request(http.MethodGet)).Header())
 }
 
 func TestHugeEstimateIsDeniedAndNoError(t *testing.T) {

@@ -61,10 +61,7 @@ func newMiddleware(limiter Limiter, cfg Config) (*middleware, error) {
 	if cfg.Key == nil {
 		cfg.Key = keys.key
 	}
-	known := admit.NewLastKnown(admit.LastKnownKeys)
-	return &middleware{
-		Config: cfg, limiter: limiter, keys: keys, vary: keys.sources.Vary(), lockout: lockout, charge: charge, known: known,
-	}, nil
+	return &middleware{Config: cfg, limiter: limiter, keys: keys, vary: keys.sources.Vary(), lockout: lockout, charge: charge}, nil
 }
 
 type middleware struct {
@@ -74,7 +71,6 @@ type middleware struct {
 	vary      string // the headers that may have the key
 	lockout   admit.Lockout
 	charge    *admit.ChargeRule
-	known     *admit.LastKnown
 	shutdowns reply.Shutdowns
 	prompts   promptReader
 	failures  throttle.Set // by kind
@@ -98,7 +94,7 @@ func (m *middleware) serve(out http.ResponseWriter, original *http.Request, next
 		err = contract.Error{Code: contract.InvalidAPIKey}
 	}
 	if err != nil {
-		m.refuseKey(w, r, tier, err)
+		m.refuseKey(w, r, err)
 		return
 	}
 	m.admit(limiterContext(original, r), w, r, next, m.classify(r, key, tier))
@@ -148,12 +144,12 @@ func (m *middleware) classify(r *http.Request, key, tier string) request {
 // admit calls the limiter with ctx, sets the rate-limit headers, and then calls next or rejects the request.
 func (m *middleware) admit(ctx context.Context, w *reply.Writer, r *http.Request, next http.Handler, req request) {
 	if req.model != nil && req.model.Deferred {
-		m.setHeaders(w, &req, &admit.Verdict{})
+		setHeaders(w, admit.Limits{})
 		m.refuse(w, r, contract.Error{Code: contract.InvalidRequest, Message: modelapi.DeferredMessage}, 0)
 		return
 	}
 	verdict, ticket := admit.Admit(ctx, m.limiter, req.Request)
-	m.setHeaders(w, &req, &verdict)
+	setHeaders(w, verdict.Limits())
 	if verdict.WouldDeny != nil && m.WouldDeny != nil {
 		next = m.reporting(verdict.WouldDeny, next)
 	}
@@ -183,10 +179,8 @@ func (m *middleware) reporting(denial *client.WouldDeny, next http.Handler) http
 	})
 }
 
-func (m *middleware) setHeaders(w *reply.Writer, req *request, verdict *admit.Verdict) {
-	now := time.Now()
-	limits := m.known.Limits(req.Key, req.Organization, m.limit(req.Tier), verdict, now)
-	w.KeepHeaders(limits.Set(w.Header(), now))
+func setHeaders(w *reply.Writer, limits admit.Limits) {
+	w.KeepHeaders(limits.Set(w.Header(), time.Now()))
 	w.RestoreHeaders() // adds the CORS header now, because Gin's and Fiber's handlers don't write to w
 }
 
@@ -204,14 +198,6 @@ func (m *middleware) serveHolding(w *reply.Writer, r *http.Request, next http.Ha
 	defer func() { s.handlerEnded(panicked) }()
 	next.ServeHTTP(w.ForHandler(), inner)
 	panicked = false
-}
-
-// limit returns the limit for the headers of a key about which no decision is known.
-func (m *middleware) limit(tier string) uint32 {
-	if n, ok := m.Limits[tier]; ok {
-		return n
-	}
-	return m.Limits[""]
 }
 
 // failuresEvery is the least time between two log lines about the same kind of failure.

@@ -76,7 +76,11 @@ func TestDenialsByTheContract(t *testing.T) {
 				if m := wantError(t, w, tt.status, tt.code); !strings.Contains(m, tt.message) {
 					t.Errorf("message %q does not say %q", m, tt.message)
 				}
-				wantLimit(t, w.Header(), "60", "0")
+				if strings.HasPrefix(name, "key ") || name == "table full" {
+					wantNoLimit(t, w.Header())
+				} else {
+					wantLimit(t, w.Header(), "60", "0")
+				}
 				got, _ := strconv.Atoi(w.Header().Get("Retry-After"))
 				if got < tt.wait[0] || got > tt.wait[1] {
 					t.Errorf("Retry-After %d, want %v", got, tt.wait)
@@ -92,7 +96,7 @@ func TestUndecidedFollowsThePolicy(t *testing.T) {
 		limiter.SetDown(true)
 		w := serve(limited(t, limiter.Client(), config(), nil), request(method))
 		wantError(t, w, 503, contract.ServiceUnavailable)
-		wantLimit(t, w.Header(), "60", "60")
+		wantNoLimit(t, w.Header())
 		if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait < 30 || wait > 60 {
 			t.Errorf("%s, fail closed: Retry-After %d", method, wait)
 		}
@@ -100,37 +104,25 @@ func TestUndecidedFollowsThePolicy(t *testing.T) {
 		if w.Code != http.StatusNoContent {
 			t.Errorf("%s, fail open: %d %s", method, w.Code, w.Body)
 		}
-		wantLimit(t, w.Header(), "60", "60")
+		wantNoLimit(t, w.Header())
 	}
 }
 
-func TestLastKnownValuesWithoutADecision(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		limiter := clienttest.New(t)
-		limiter.Limit(apiKey, 18)
-		h := limited(t, limiter.Client(), config(), nil)
-		serve(h, request("GET"))
-		seen := time.Now()
-
-		limiter.SetDown(true)
-		time.Sleep(10 * time.Second)
-		w := serve(h, request("GET"))
-		wantLimit(t, w.Header(), "18", "17")
-		if got, want := w.Header().Get(contract.HeaderReset), fmt.Sprint(seen.Unix()+60); got != want {
-			t.Errorf("reset %s, want %s as before", got, want)
-		}
-		other := request("GET")
-		other.Header.Set("Authorization", "sk_live_2")
-		wantLimit(t, serve(h, other).Header(), "60", "60")
-	})
+func TestAnOutageRepeatsNoEarlierNumbers(t *testing.T) {
+	limiter, cfg := clienttest.New(t), config()
+	cfg.Limits = map[string]uint32{"pro": 7} //nolint:staticcheck // programs still set it
+	h := limited(t, limiter.Client(), cfg, nil)
+	wantLimit(t, serve(h, request("GET")).Header(), "60", "59")
+	limiter.SetDown(true)
+	wantNoLimit(t, serve(h, request("GET")).Header())
 }
 
-func TestUnknownKeyHasNothingLeft(t *testing.T) {
+func TestUnknownKeyGetsNoNumbers(t *testing.T) {
 	limiter := clienttest.New(t)
 	limiter.Refuse(apiKey, client.KeyUnknown)
 	w := serve(limited(t, limiter.Client(), config(), nil), request("GET"))
 	wantError(t, w, 401, contract.InvalidAPIKey)
-	wantLimit(t, w.Header(), "60", "0")
+	wantNoLimit(t, w.Header())
 }
 
 func TestRefusedKeysAreNotAsked(t *testing.T) {
@@ -154,7 +146,7 @@ func TestRefusedKeysAreNotAsked(t *testing.T) {
 			if message != tt.want.Body().Message {
 				t.Errorf("message %q", message)
 			}
-			wantLimit(t, w.Header(), "10", "10")
+			wantNoLimit(t, w.Header())
 			if len(limiter.Requests()) != 0 {
 				t.Error("the limiter was asked")
 			}
@@ -221,7 +213,6 @@ func TestConfigIsValidated(t *testing.T) {
 	for field, cfg := range map[string]httplimit.Config{
 		"Key":    {},
 		"RunTTL": {Key: key, RunTTL: time.Millisecond},
-		"Limits": {Key: key, Limits: map[string]uint32{"pro": 1}},
 	} {
 		if _, err := httplimit.New(clienttest.New(t).Client(), cfg); err == nil || !strings.Contains(err.Error(), field) {
 			t.Errorf("%s: %v, want an error that names the field", field, err)

@@ -22,16 +22,13 @@ func hasLeft(r *http.Request) bool {
 
 // refuseKey rejects a request without a valid key, and does not ask the limiter. The client gets
 // the contract.Error in err, or else invalid_api_key.
-func (m *middleware) refuseKey(w *reply.Writer, r *http.Request, tier string, err error) {
+func (m *middleware) refuseKey(w *reply.Writer, r *http.Request, err error) {
 	e, ok := contractError(err)
 	if !ok {
 		e = contract.Error{Code: contract.InvalidAPIKey}
 		m.warn(r, "Config.Key returned an error, so the request was rejected with invalid_api_key", nil, "error_type", typesOf(err))
 	} else if _, known := contract.Lookup(e.Code); !known {
 		m.warn(r, "Config.Key returned an unknown error code, so the request was rejected with internal_error", nil, "code", e.Code)
-	}
-	if limit := m.limit(tier); limit > 0 {
-		contract.RateLimit{Limit: limit, Remaining: limit}.Set(w.Header(), time.Now())
 	}
 	m.refuse(w, r, e, 0)
 }

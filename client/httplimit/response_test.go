@@ -140,7 +140,7 @@ func TestRefuseOfAMissingKeyHasAChallenge(t *testing.T) {
 	if w.Code != 401 || w.Header().Get("WWW-Authenticate") == "" || w.Body.String() != "who?" {
 		t.Errorf("answered %d %v %s", w.Code, w.Header(), w.Body)
 	}
-	wantLimit(t, w.Header(), "10", "10")
+	wantNoLimit(t, w.Header())
 }
 
 // The contract promises a Retry-After with 429 and 503, whether the limiter or Config.Key refuses the request.

@@ -26,8 +26,8 @@ func HidesDenial(wait, fullWait time.Duration, byQuota bool) bool {
 	return wait == 0 || max(wait, fullWait) > keyname.MaxUnverifiedWait || byQuota
 }
 
-// HidesReset reports whether a decision in the fallback count must announce an earlier reset. The request
-// that takes the last unit would otherwise tell the customer to wait long.
-func HidesReset(remaining uint32, reset time.Duration) bool {
+// HidesNumbers reports whether a decision in the fallback count must leave out its limit and its reset. The
+// request that takes the last unit would otherwise tell the customer to wait long.
+func HidesNumbers(remaining uint32, reset time.Duration) bool {
 	return remaining == 0 && reset > keyname.MaxUnverifiedWait
 }

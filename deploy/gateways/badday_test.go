@@ -175,8 +175,7 @@ func (w *watched) ask(name string, start time.Time, grace time.Duration, over <-
 
 // counted reports whether headers are those of a request that took a unit.
 func counted(h http.Header) bool {
-	remaining := h.Get("X-RateLimit-Remaining")
-	return remaining != "" && remaining != h.Get("X-RateLimit-Limit")
+	return h.Get("X-RateLimit-Remaining") != ""
 }
 
 func (w *watched) note(resp *http.Response, err error, began, took, grace time.Duration) {

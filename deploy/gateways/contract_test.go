@@ -25,7 +25,7 @@ func followsContract(t *testing.T, g *gateway) {
 
 	for _, none := range []string{"", "caf\xe9", strings.Repeat("k", 257)} {
 		g.send(t, "GET", "/api/items", none, "").says(t, 401, noSuchKey, "Content-Type", "application/json", "Retry-After", "",
-			"WWW-Authenticate", `Bearer realm="api"`, "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "2")
+			"WWW-Authenticate", `Bearer realm="api"`, "X-RateLimit-Limit", "", "X-RateLimit-Remaining", "")
 	}
 	usersToken := "Bearer " + strings.Repeat("eyJ.", 100)
 	g.send(t, "GET", "/api/items", "", "", "Authorization", usersToken, "X-Api-Key", key).wants(t, 429)

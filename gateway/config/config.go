@@ -46,9 +46,9 @@ type Config struct {
 	// What the gateway rejects by its own Policy and Routes is still rejected.
 	LimitingOff bool
 
-	// Policy should be the same as the node's. The gateway looks up in it which tier a key has, how much the tier
-	// may upload, and the limit for the headers while there is no decision. The built-in policy means that the
-	// gateway doesn't know the nodes' policy, so none of its limits apply.
+	// Policy should be the same as the node's. The gateway looks up in it which tier a key has, and how much the
+	// tier may upload. The built-in policy means that the gateway doesn't know the nodes' policy, so none of its
+	// limits apply.
 	Policy *policy.Policy
 	// KeyPrefixes are what API keys begin with. Empty: a key may begin with anything.
 	KeyPrefixes []string
@@ -76,6 +76,10 @@ type Config struct {
 	// MaxCachedKeys limits the cache of key lookups. 0: lookup.DefaultMaxKeys. It is not in the
 	// configuration file, and only [New] reads it.
 	MaxCachedKeys int
+	// AlwaysShowLimits gives a response without numbers the limit of its caller's tier, with nothing
+	// remaining. It is for the demo, whose API promises the headers on every response and rejects all
+	// requests that aren't counted. It is not in the configuration file.
+	AlwaysShowLimits bool
 	// UpstreamKey is what the upstream gets in place of the client's key. Empty: it gets the client's.
 	UpstreamKey string
 	// UpstreamKeyHeader is the header in which the upstream gets UpstreamKey: as a Bearer token in

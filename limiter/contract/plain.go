@@ -2,6 +2,17 @@ package contract
 
 import "time"
 
+// ShowsLimits reports whether a response may have rate limit headers if its decision has this reason,
+// as in [Cause]. A request that is rejected for its key, or because a node has no room, was never
+// compared with a count.
+func ShowsLimits(reason string) bool {
+	switch reason {
+	case "key_unknown", "key_revoked", "key_suspended", "lookup_pending", "table_full":
+		return false
+	}
+	return true
+}
+
 // A Plain chooses the limit that the plain X-RateLimit-Limit, -Remaining and -Reset headers describe,
 // as opposed to those with a meter's name. That is the first of these that exists:
 //

@@ -11,6 +11,7 @@ interface Numbers {
 /** The parts of a decision that the headers report. */
 interface Reported extends Numbers {
   allowed: boolean
+  reason: string
   retryAfterMs?: number
   earlyRetryAfterMs?: number
   meters: Record<string, Numbers>
@@ -21,6 +22,9 @@ interface Reported extends Numbers {
 
 /** The longest wait, in seconds, after which SDKs should retry automatically. */
 const longestRetry = 120
+
+/** A request that is denied for one of these reasons was never compared with a count. */
+const withoutNumbers = new Set(['key_unknown', 'key_revoked', 'key_suspended', 'lookup_pending', 'table_full'])
 
 /** Returns the wait for `Retry-After`, which is short if only reservations are in the way. */
 export function suggestedWaitMs(d: Pick<Reported, 'retryAfterMs' | 'earlyRetryAfterMs'>): number | undefined {
@@ -50,7 +54,7 @@ function plainNumbers(d: Reported): Numbers {
 export function headersOf(d: Reported, nowMs = Date.now()): Record<string, string> {
   const headers: Record<string, string> = {}
   const add = (suffix: string, { limit, remaining, resetMs, resetAt }: Numbers) => {
-    if (limit === 0) return
+    if (limit === 0 || withoutNumbers.has(d.reason)) return
     headers[`X-RateLimit-Limit${suffix}`] = String(limit)
     headers[`X-RateLimit-Remaining${suffix}`] = String(remaining)
     headers[`X-RateLimit-Reset${suffix}`] = String(Math.ceil((resetAt?.getTime() ?? nowMs + resetMs) / 1000))

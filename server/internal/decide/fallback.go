@@ -45,15 +45,16 @@ func (r *resolver) amendFallback(it *resolved, result *Result) {
 	case account.HidesDenial(wait, result.FullRetryAfter, it.deniedCalendar(result) != sluicev1.Calendar_CALENDAR_UNSPECIFIED):
 		denyAsUnverified(result)
 	}
-	shortenReset(&result.Decision)
+	hideLongReset(&result.Decision)
 	for i := range result.Meters {
-		shortenReset(&result.Meters[i].Decision)
+		hideLongReset(&result.Meters[i].Decision)
 	}
 }
 
-func shortenReset(d *limiter.Decision) {
-	if account.HidesReset(d.Remaining, d.Reset) {
-		d.SetReset(contract.LookupRetryAfter)
+func hideLongReset(d *limiter.Decision) {
+	if account.HidesNumbers(d.Remaining, d.Reset) {
+		d.Limit = 0
+		d.SetReset(0)
 	}
 }
 

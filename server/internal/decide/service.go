@@ -135,9 +135,6 @@ func (s *Service) Tier(ref string) *limiter.Tier {
 	return tier
 }
 
-// DefaultLimit returns the limit of the policy's default tier, 0 if it has none.
-func (s *Service) DefaultLimit() uint32 { return limitOf(s.rules.Load().policy.DefaultTier()) }
-
 // Now returns the wall clock.
 func (s *Service) Now() time.Time {
 	_, wall := s.Clock()

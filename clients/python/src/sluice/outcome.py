@@ -8,6 +8,9 @@ from dataclasses import dataclass, field
 # The longest wait, in seconds, after which SDKs should retry automatically.
 _LONGEST_RETRY = 120
 
+# A request that is denied for one of these reasons was never compared with a count.
+_WITHOUT_NUMBERS = frozenset({"key_unknown", "key_revoked", "key_suspended", "lookup_pending", "table_full"})
+
 
 @dataclass(frozen=True)
 class Refill:
@@ -166,7 +169,7 @@ def rate_limit_headers(decision: Decision) -> dict[str, str]:
     headers = {}
     states = {"": _plain_state(decision), **{f"-{name.title()}": meter for name, meter in decision.meters.items()}}
     for suffix, state in states.items():
-        if state.limit > 0:
+        if state.limit > 0 and decision.reason not in _WITHOUT_NUMBERS:
             headers[f"X-RateLimit-Limit{suffix}"] = str(state.limit)
             headers[f"X-RateLimit-Remaining{suffix}"] = str(state.remaining)
             reset = state.reset_at or math.ceil(round(decision.at + state.reset, 3))

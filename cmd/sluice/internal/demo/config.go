@@ -46,6 +46,7 @@ func GatewayConfig() (config.Config, error) {
 	c := config.Default()
 	c.Policy = p
 	c.KeyPrefixes = []string{"sk_live_"}
+	c.AlwaysShowLimits = true
 	c.Anonymous = config.Anonymous{Tier: "anonymous"}
 	c.Errors = route.ReplaceErrors
 	c.Routes = []route.Rule{

@@ -54,6 +54,10 @@ func PlainMeter(r *decide.Result) (shown *limiter.Meter) {
 // no headers. It returns the longer list. r.Err must be nil. With w.Fields a check that has r.Windows also gets the
 // IETF's headers.
 func (w Headers) Append(to []Header, r *decide.Result) []Header {
+	wait := r.SuggestedWait()
+	if passes, why, _ := r.Verdict(); !passes && !contract.ShowsLimits(why.String()) {
+		return appendWait(to, wait)
+	}
 	if m := PlainMeter(r); m != nil {
 		to = appendNumbers(to, m.Limit, m.Remaining, r.ResetUnixOf(m))
 	} else if r.Limit > 0 {
@@ -66,19 +70,10 @@ func (w Headers) Append(to []Header, r *decide.Result) []Header {
 			last[0].Name, last[1].Name, last[2].Name = contract.MeterHeaders(m.Name)
 		}
 	}
-	wait := r.SuggestedWait()
 	if w.Fields && r.Lease == nil {
 		to = appendFields(to, r.Windows, wait)
 	}
 	return appendWait(to, wait)
-}
-
-// AppendDefaults appends X-RateLimit-* for an answer without a decision: those of an unused key in the default tier, if there is one.
-func (w Headers) AppendDefaults(to []Header) []Header {
-	if limit := w.Service.DefaultLimit(); limit > 0 {
-		to = appendNumbers(to, limit, limit, contract.RateLimit{}.ResetUnix(w.Service.Now()))
-	}
-	return to
 }
 
 // AppendWindow is Append for a limit that a port has worked out by itself, which may be 0.
@@ -90,13 +85,10 @@ func (w Headers) AppendWindow(to []Header, of limiter.WindowState) []Header {
 	return appendWait(to, of.RetryAfter)
 }
 
-// ForClient appends all headers that the API's client gets with r, the defaults if the key has no known plan. It also returns the
-// error that the client gets, which has no Code if the request may pass. r.Err must be nil.
+// ForClient appends all headers that the API's client gets with r. It also returns the error that the client gets, which
+// has no Code if the request may pass. r.Err must be nil.
 func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial contract.Error) {
 	passes, why, _ := r.Verdict()
-	if r.Limit == 0 && lacksPlan(why) && PlainMeter(r) == nil {
-		to = w.AppendDefaults(to)
-	}
 	to = w.Append(to, r)
 	if passes {
 		return to, denial
@@ -109,12 +101,6 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 		to = appendWait(to, contract.UnavailableRetryAfter(rand.Float64()))
 	}
 	return to, denial
-}
-
-// lacksPlan reports whether a key that is denied for this reason may have no plan. For any other key, a
-// limit of 0 means that its plan doesn't limit requests.
-func lacksPlan(why limiter.Reason) bool {
-	return why == limiter.ReasonKeyUnknown || why == limiter.ReasonKeyRevoked || why == limiter.ReasonLookupPending
 }
 
 // WouldDeny describes a would-be denial for a proxy's access log, without spaces or quotes:

@@ -76,7 +76,7 @@ func TestAuthz(t *testing.T) {
 		if d := resp.GetDeniedResponse(); int32(d.GetStatus().GetCode()) != c.status || d.GetBody() != c.body || resp.GetStatus().GetCode() == 0 || !strings.Contains(headerLine(d.GetHeaders()), "x-request-id=") {
 			t.Errorf("%s: %v", name, resp)
 		}
-		const challenge = `www-authenticate=Bearer realm="api" x-ratelimit-limit=2 x-ratelimit-remaining=2 x-ratelimit-reset=1800000000`
+		const challenge = `www-authenticate=Bearer realm="api" x-request-id=`
 		if h := headerLine(resp.GetDeniedResponse().GetHeaders()); strings.Contains(h, challenge) != (c.status == 401) {
 			t.Errorf("%s: the headers are %q", name, h)
 		}

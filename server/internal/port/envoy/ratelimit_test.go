@@ -148,7 +148,7 @@ func TestRateLimitRefusesWhatItCannotMean(t *testing.T) {
 func TestBadKeysAreDenied(t *testing.T) {
 	r := start(t, nil)
 	const want = "OVER_LIMIT; OVER_LIMIT 0/0 a UNKNOWN, 0s\ncache-control: no-store\ncontent-type: application/json\n" +
-		"x-ratelimit-limit: 2\nx-ratelimit-remaining: 2\nx-ratelimit-reset: 1800000000\n" + noSuchKey
+		noSuchKey
 	for _, key := range []string{"", strings.Repeat("k", 257), "caf\x1a"} {
 		wants(t, r.limit(t, 0, descriptor("api_key", key)), want)
 	}

@@ -63,12 +63,10 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	ctx := noteParsed(r)
 	a, err := s.readRequest(r, w.(*exchange).key)
 	if err != nil {
-		s.setDefaults(w)
 		a.writeError(w, contract.Error{Code: contract.InvalidRequest, Message: err.Error()})
 		return
 	}
 	if a.item.Key == "" {
-		s.setDefaults(w)
 		a.writeError(w, contract.Error{Code: contract.InvalidAPIKey})
 		return
 	}
@@ -108,11 +106,6 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(WouldDenyHeader, answer.WouldDeny(result.WouldDeny))
 	}
 	w.WriteHeader(http.StatusOK)
-}
-
-// setDefaults sets the rate limit headers of an answer without a decision.
-func (s *Server) setDefaults(w http.ResponseWriter) {
-	answer.Set(w.Header(), s.headers.AppendDefaults(nil))
 }
 
 // decideItem decides a check, or with item.Run an acquisition, for the key and its organization. It blocks until about the
@@ -213,16 +206,12 @@ func isNamed(header, name string) bool {
 	return len(header) == len(name) && strings.EqualFold(strings.ReplaceAll(header, "_", "-"), name)
 }
 
-// writeFailure answers a request for which the limiter returned err, which must not be nil. It writes the whole answer, the
-// default rate limit headers included where they apply. a is the result of readRequest. If there was no decision, the answer
+// writeFailure answers a request for which the limiter returned err, which must not be nil. It writes the whole answer.
+// a is the result of readRequest. If there was no decision, the answer
 // keeps its own status even with deny_status: then the gateway's own policy for failures applies.
 func (s *Server) writeFailure(w http.ResponseWriter, a *authRequest, err error) {
 	e := s.contractError(w, err)
-	decided := e.Code != contract.ServiceUnavailable && e.Code != contract.InternalError
-	if decided || a.denyStatus == 0 { // with deny_status nginx may let the request pass, and add these headers as if it had been counted
-		s.setDefaults(w)
-	}
-	if !decided {
+	if e.Code == contract.ServiceUnavailable || e.Code == contract.InternalError {
 		contract.WriteError(w, e)
 		return
 	}

@@ -54,7 +54,7 @@ func TestAuth(t *testing.T) {
 	r.auth("", "authorization", "bearer "+key).wants(t, 200, "")
 
 	r.auth("").wants(t, 401, noSuchKey,
-		"X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "2", "X-RateLimit-Reset", "1800000060", "WWW-Authenticate", `Bearer realm="api"`)
+		"X-RateLimit-Limit", "", "X-RateLimit-Remaining", "", "X-RateLimit-Reset", "", "WWW-Authenticate", `Bearer realm="api"`)
 	r.auth("", "Authorization", "Basic dXNlcg==").wants(t, 401, noSuchKey)
 	r.auth("", "X-Api-Key", strings.Repeat("k", 257)).wants(t, 401, noSuchKey)
 	r.auth("", "X-Api-Key", "caf\xe9").wants(t, 401, noSuchKey)
@@ -171,7 +171,7 @@ func TestDenialsAreMirrored(t *testing.T) {
 	r.auth(query, "X-Api-Key", key).wants(t, 403, "",
 		"X-RateLimit-Status", "429", "X-RateLimit-Body", strings.TrimSpace(limited), "Retry-After", "60", "X-RateLimit-Remaining", "0")
 	r.auth(query).wants(t, 403, "", "X-RateLimit-Status", "401", "X-RateLimit-Body", strings.TrimSpace(noSuchKey),
-		"WWW-Authenticate", `Bearer realm="api"`, "X-RateLimit-Limit", "2")
+		"WWW-Authenticate", `Bearer realm="api"`, "X-RateLimit-Limit", "")
 	r.auth("?deny_status=401", "X-Api-Key", key).wants(t, 401, "", "X-RateLimit-Status", "429", "WWW-Authenticate", `Bearer realm="api"`)
 	r.auth(query, "X-Api-Key", banned).wants(t, 403, "", "X-RateLimit-Status", "403")
 	r.auth(query, "X-Api-Key", "caf\xe9").wants(t, 403, "", "X-RateLimit-Status", "401")
@@ -243,11 +243,10 @@ func TestLeaseOverForwardAuth(t *testing.T) {
 
 func TestUndecidedIsNeverMirrored(t *testing.T) {
 	h := newUndecided(t)
-	// With deny_status there must be no rate limit headers: the gateway may let the request pass uncounted, and add them to its answer.
-	for query, limit := range map[string]string{"": "10", "?deny_status=403": "", "?lease=1": "10"} {
+	for _, query := range []string{"", "?deny_status=403", "?lease=1"} {
 		a := h.get(t, "/v1/auth"+query)
-		if got := a.header.Get("X-RateLimit-Limit"); got != limit {
-			t.Errorf("%q: the limit is %q, want %q", query, got, limit)
+		if got := a.header.Get("X-RateLimit-Limit"); got != "" {
+			t.Errorf("%q: the limit is %q, want none", query, got)
 		}
 		if wait := a.header.Get("Retry-After"); a.status != 503 || wait < "30" || wait > "60" || a.header.Get("X-RateLimit-Body") != "" {
 			t.Errorf("%q: %+v", query, a)

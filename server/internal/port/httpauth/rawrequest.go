@@ -10,14 +10,13 @@ import (
 
 // A rawRequest has what a rejection needs to know about a request for /v1/auth.
 type rawRequest struct {
-	head       bool
-	key        string // without its scope
-	id         string
-	token      string
-	wait       time.Duration
-	denyStatus bool
-	scoped     bool
-	lease      bool
+	head   bool
+	key    string // without its scope
+	id     string
+	token  string
+	wait   time.Duration
+	scoped bool
+	lease  bool
 }
 
 // isOneAuthHeader reports whether data is the complete header of a request for /v1/auth, with nothing
@@ -60,7 +59,6 @@ func (r *rawRequest) scanQuery(query string) bool {
 		return false
 	}
 	r.wait, _ = parseWait(parameter(query, "wait"))
-	r.denyStatus = parameter(query, "deny_status") != ""
 	r.scoped = parameter(query, "scoped") == "1"
 	r.lease = parameter(query, "lease") == "1"
 	return true

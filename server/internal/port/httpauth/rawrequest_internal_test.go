@@ -69,7 +69,7 @@ func FuzzScanAgreesWithNetHTTP(f *testing.F) {
 		query := r.URL.Query()
 		want := rawRequest{
 			head: r.Method == http.MethodHead, key: apiKeyOf(r.Header), token: r.Header.Get(TokenHeader),
-			denyStatus: query.Get("deny_status") != "", scoped: query.Get("scoped") == "1", lease: query.Get("lease") == "1",
+			scoped: query.Get("scoped") == "1", lease: query.Get("lease") == "1",
 		}
 		want.wait, _ = parseWait(query.Get("wait"))
 		if want.scoped {

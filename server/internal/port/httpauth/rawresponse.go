@@ -20,12 +20,10 @@ func (s *Server) appendRejection(b []byte, r *rawRequest) []byte {
 		r.id = newRequestID()
 	}
 	retryAfter := contract.UnavailableRetryAfter(mathrand.Float64())
-	headers := append(make([]answer.Header, 0, 8),
-		answer.Header{Name: contract.HeaderRequestID, Value: r.id},
-		answer.Header{Name: contract.HeaderRetryAfter, Value: strconv.Itoa(int(retryAfter.Seconds()))},
-		answer.Header{Name: "Date", Value: s.date.at(s.Decider.Now())[0]})
-	if !r.denyStatus {
-		headers = s.headers.AppendDefaults(headers)
+	headers := [...]answer.Header{
+		{Name: contract.HeaderRequestID, Value: r.id},
+		{Name: contract.HeaderRetryAfter, Value: strconv.Itoa(int(retryAfter.Seconds()))},
+		{Name: "Date", Value: s.date.at(s.Decider.Now())[0]},
 	}
 	b = append(b, rejectionStart...)
 	for _, h := range headers {

@@ -64,9 +64,6 @@ func (s *Server) refuseCertificate(w http.ResponseWriter, r *http.Request, err e
 func (s *Server) refuseGateway(w http.ResponseWriter, r *http.Request) {
 	var a authRequest
 	_ = a.readQuery(r.URL.Query()) // only deny_status matters, which is read first
-	if a.denyStatus == 0 {
-		s.setDefaults(w)
-	}
 	contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))
 	a.writeError(w, contract.Error{Code: contract.ServiceUnavailable})
 }
