@@ -29,7 +29,7 @@
 //	settings         reload.go applies a new [config.Config], and rules.go has what is computed from it.
 //	connections      serve.go, connection.go, unparsed.go
 //	/readyz          readiness.go
-//	callers          keyfrom.go, caller.go, and lookup.go and fallback.go for key lookups
+//	callers          keyfrom.go, customerskey.go, caller.go, and lookup.go and fallback.go for key lookups
 //	none in a plan   exclusion.go
 //	unknown keys     visitor.go for public routes, wrongkey.go for 401
 //	no policy file   nopolicy.go, and policycheck.go for a policy that differs from the nodes'
