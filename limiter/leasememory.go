@@ -131,7 +131,7 @@ func (s *leaseSet) tidy() {
 		s.reservations = nil
 	}
 	if s.live == nil && s.reservations == nil {
-		s.pending, s.blockedAt = nil, 0
+		s.pending = nil
 	}
 	if bytes := min(s.bytes(), math.MaxUint32); bytes != int64(s.counted) {
 		s.memory.Add(bytes - int64(s.counted))

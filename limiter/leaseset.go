@@ -19,9 +19,7 @@ type leaseSet struct {
 	ended map[RunHash]endedLease
 	// resetAt is not before any acquisition whose units were forgotten when the key's history was reset.
 	resetAt Instant
-	pending []pendingRun // the oldest first: see pending.go
-	// blockedAt is when undecided leases caused a denial. It is set to 0 if one of them isn't kept.
-	blockedAt Instant
+	pending *pendingRuns // nil until the key gets a pending lease: see pending.go
 	// unstoredUntil is when the last of the key's unstored runs expires, or 0: see unstored.go.
 	unstoredUntil Instant
 

@@ -28,6 +28,13 @@ const maxUndecided = MinTTL
 // maxPendingRuns limits the undecided leases of a key. Beyond it, the oldest count as kept.
 const maxPendingRuns = 1024
 
+// pendingRuns are the pending leases of a key.
+type pendingRuns struct {
+	runs []pendingRun // the oldest first
+	// blockedAt is when undecided leases caused a denial. It is set to 0 if one of them isn't kept.
+	blockedAt Instant
+}
+
 // A pendingRun is a pending lease that hasn't been kept, although it may have been given back.
 type pendingRun struct {
 	run RunHash
@@ -58,25 +65,29 @@ func (t *Table) Keep(l KeptLease) {
 
 // forgetPending undoes notePending, and reports whether the run was noted. s may be nil.
 func (s *leaseSet) forgetPending(run RunHash) (found bool) {
-	if s == nil {
+	if s == nil || s.pending == nil {
 		return false
 	}
-	i := slices.IndexFunc(s.pending, func(p pendingRun) bool { return p.run == run })
+	i := slices.IndexFunc(s.pending.runs, func(p pendingRun) bool { return p.run == run })
 	if i >= 0 {
-		s.pending = slices.Delete(s.pending, i, i+1)
+		s.pending.runs = slices.Delete(s.pending.runs, i, i+1)
 	}
 	return i >= 0
 }
 
 // notePending notes the run of a pending lease that s has got.
 func (s *leaseSet) notePending(run RunHash, now Instant) {
+	if s.pending == nil {
+		s.pending = new(pendingRuns)
+	}
+	p := s.pending
 	if s.forgetPending(run) { // its earlier lease was given back
-		s.blockedAt = 0
+		p.blockedAt = 0
 	}
-	for len(s.pending) > 0 && (len(s.pending) == maxPendingRuns || s.undecidedLease(s.pending[0], now) == nil) {
-		s.pending, s.blockedAt = s.pending[1:], 0
+	for len(p.runs) > 0 && (len(p.runs) == maxPendingRuns || s.undecidedLease(p.runs[0], now) == nil) {
+		p.runs, p.blockedAt = p.runs[1:], 0
 	}
-	s.pending = append(s.pending, pendingRun{run, now})
+	p.runs = append(p.runs, pendingRun{run, now})
 }
 
 // undecidedLease returns the lease of p if its caller may still give it back, and otherwise nil.
@@ -90,13 +101,13 @@ func (s *leaseSet) undecidedLease(p pendingRun, now Instant) *Lease {
 // undecided returns the units and slots of the undecided leases, and forgets the other pending runs.
 // s may be nil.
 func (s *leaseSet) undecided(now Instant) (units uint64, slots uint32) {
-	if s == nil {
+	if s == nil || s.pending == nil {
 		return 0, 0
 	}
-	s.pending = slices.DeleteFunc(s.pending, func(p pendingRun) bool {
+	s.pending.runs = slices.DeleteFunc(s.pending.runs, func(p pendingRun) bool {
 		l := s.undecidedLease(p, now)
 		if l == nil {
-			s.blockedAt = 0
+			s.pending.blockedAt = 0
 			return true
 		}
 		if units += uint64(l.Taken.Units); !l.NoSlot {
@@ -119,7 +130,7 @@ func (s *leaseSet) markProvisional(ev *evaluation, cost Cost, d *Decision) {
 			return
 		}
 	}
-	if d.RetryAfter <= PendingWait && s.hasExceeded(ev.now) {
+	if d.RetryAfter <= PendingWait && s.pending.hasExceeded(ev.now) {
 		return
 	}
 	d.FullRetryAfter = d.RetryAfter
@@ -132,9 +143,9 @@ func (s *leaseSet) markProvisional(ev *evaluation, cost Cost, d *Decision) {
 // hasExceeded is called for a denial that undecided leases cause. It reports whether they caused one
 // within the last PendingWait too, and all leases of that time were kept. The key has then exceeded its
 // limit, whatever becomes of the newer leases.
-func (s *leaseSet) hasExceeded(now Instant) bool {
-	if s.blockedAt == 0 || s.blockedAt.Add(PendingWait) <= now {
-		s.blockedAt = now
+func (p *pendingRuns) hasExceeded(now Instant) bool {
+	if p.blockedAt == 0 || p.blockedAt.Add(PendingWait) <= now {
+		p.blockedAt = now
 	}
-	return s.pending[0].granted > s.blockedAt
+	return p.runs[0].granted > p.blockedAt
 }
