@@ -45,7 +45,7 @@ func TestAllocationsDoNotOutgrowTheRequest(t *testing.T) {
 		"key in the path":            {"/" + long, "a", nil, 200},
 		"many credentials":           {"/" + long, strings.Repeat("b ", 10_000) + "b", nil, 401},
 		"bytes of the ellipsis":      {"/%E2", strings.Repeat("\xe2 \x80 \xa6 ", 5) + "b", nil, 401},
-		"many methods":               {"/" + long, "a", overrides, 400},
+		"many methods":               {"/" + long, "a", overrides, 200},
 		"the same method many times": {"/" + long, "a", sameOverrides, 200},
 		"many forwarded addresses":   {"/", "", []header{{"X-Forwarded-For", strings.Repeat("127.0.0.1,", 5000) + "::1"}}, 401},
 	} {

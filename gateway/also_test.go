@@ -59,6 +59,11 @@ func TestWhatSharesTheCountOfAnItem(t *testing.T) {
 			[]get{{"/i/1?email=b@x.example", "", nil}},
 		},
 		"[{path: id, normalize: true}]": {[]get{{"/i/007", free, nil}, {"/i/7", free, nil}, {"/i/07", free, nil}}, []get{{"/i/70", free, nil}, {"/i/0", free, nil}}},
+		"[{path: id, normalize: true}, key]": {
+			[]get{{"/i/7", free, nil}, {"/i/07.JSON", free, nil}, {"/i/7.csv.xml", free, nil}},
+			[]get{{"/i/7.1", free, nil}, {"/i/8.json", free, nil}, {"/i/.json", free, nil}},
+		},
+		"[{path: id}, key]": {[]get{{"/i/7", free, nil}, {"/i/7;a", free, nil}, {"/i/7%2F", free, nil}}, []get{{"/i/7.json", free, nil}, {"/i/7%3Ba", free, nil}}},
 		// Requests without the value count for their customer, and no value stands for that customer.
 		"[{header: X-Missing}]": {
 			[]get{{"/i/1", member, nil}, {"/i/1", daily, nil}, {"/i/1", member, nil}},
@@ -84,7 +89,39 @@ func TestItemAtTheEndOfAPath(t *testing.T) {
 		r.wantStatus(t, 200, "/files/a//b/", free)
 		r.wantStatus(t, 429, "/files/%61/b", free)
 		r.wantStatus(t, 200, "/files/a/c", free)
-		r.wantStatus(t, 400, "//host/files/a/b", free)
+		r.wantStatus(t, 429, "//host/files/a/b", free)
+	})
+}
+
+// An upstream may end the query at a #, or take a semicolon for a part of the value.
+func TestEachReadingOfAQueryCounts(t *testing.T) {
+	for _, queries := range [][3]string{
+		{"id=ann", "id=ann#1", "id=ann#2"}, {"id=ann#1", "id=ann%231", "id=ann%231"}, {"id=a", "id=a;1", "x;id=a"},
+		{"id=a;1", "id=a%3B1", "id=a%3B1"}, {"", "#&id=1", "#&id=2"},
+	} {
+		runInBubble(t, queries[1], func(t *testing.T) {
+			r := newRig(t, itemFiles(t, "/", "also: [{tier: item, by: [{query: id}]}]"))
+			for i, query := range queries {
+				req, _ := http.NewRequestWithContext(t.Context(), "GET", r.url, nil)
+				req.URL.RawQuery, req.Header = query, http.Header{"X-Api-Key": {free}}
+				if got, want := r.do(t, req).status, []int{200, 200, 429}[i]; got != want {
+					t.Errorf("%s: status %d, want %d", query, got, want)
+				}
+			}
+			r.wantStatus(t, 200, "/?id=ann%232", free)
+		})
+	}
+}
+
+func TestKeyInAQueryThatMayEndEarlyIsRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, files(t, onePlan, "key_from: [{query: key}]"))
+		for query, want := range map[string]int{"key=abc#1": 401, "key=abc%231": 200} {
+			req, _ := http.NewRequestWithContext(t.Context(), "GET", r.url, nil)
+			if req.URL.RawQuery = query; r.do(t, req).status != want {
+				t.Errorf("%s: want the status %d", query, want)
+			}
+		}
 	})
 }
 

@@ -133,7 +133,7 @@ func (q *inquiry) limiterRequest() admit.Request {
 	req.Charge = rules.Charge
 	if q.inspector != nil {
 		req = q.inspector.reserve(req)
-	} else if !req.NeedsLease() && q.in.gateway.upstreamFails.Load() { // a plain check can't be refunded
+	} else if !req.NeedsLease() && (q.provisional || q.in.gateway.upstreamFails.Load()) { // a plain check can't be refunded
 		req.Reserve, q.bill.precaution = true, true
 	}
 	for i := range q.limits.Items {

@@ -87,11 +87,7 @@ func (c *caller) rejection(r *http.Request, rule *route.Rule, plain bool) *contr
 	case c.Anonymous && !(rule.Public && plain), c.hidesKey, c.Status != policy.Active:
 		return &contract.Error{Code: contract.InvalidAPIKey}
 	case !plain:
-		return &contract.Error{
-			Code: contract.InvalidRequest,
-			Message: "The path or the method could mean more than one endpoint. Please write both exactly as the API documents them, " +
-				"without dot segments, escaped slashes, path parameters or a header that overrides the method.",
-		}
+		return route.Ambiguous
 	case strings.ContainsFunc(r.Header.Get("Upgrade"), httptext.Unprintable):
 		return &contract.Error{Code: contract.InvalidRequest, Message: "The Upgrade header names no protocol."}
 	case !rule.IsFor(c.Tier):

@@ -11,6 +11,7 @@ import (
 	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/client/admit/reply"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/internal/override"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -67,7 +68,7 @@ func exposeHeaders(h http.Header, more ...string) {
 
 // isPreflight reports whether req is a browser's CORS preflight, which no API would take for another method.
 func isPreflight(req *http.Request) bool {
-	return keysource.IsPreflight(req) && len(route.MethodOverrides(req.Header)) == 0
+	return keysource.IsPreflight(req) && override.InHead(req).IsEmpty()
 }
 
 // listsOrigin reports whether cors.origins has the page that has sent req.
@@ -120,7 +121,7 @@ func (f *forwarding) dropPreflightBody(res *http.Response) {
 // preflightRoute returns the route for a preflight. It has none of the limits of the request that
 // the browser asks about, but it must reach the same virtual host.
 func (r *rules) preflightRoute(req *http.Request) *route.Rule {
-	asked, _ := r.routes.Match(&http.Request{Method: req.Header.Get("Access-Control-Request-Method"), URL: req.URL})
+	asked, _ := r.routes.Match(&http.Request{Method: req.Header.Get("Access-Control-Request-Method"), URL: req.URL}, override.Methods{})
 	switch {
 	case asked.ShowUsage:
 		return asked

@@ -36,6 +36,7 @@ func (x *exchange) serve(identify func(*request) match) {
 	defer x.end() // which settles
 
 	x.match = identify(&x.in)
+	x.readForm()
 	x.match = listLimits(&x.in, x.match)
 	x.inspect()
 	if x.match.showsUsage() {

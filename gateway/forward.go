@@ -34,6 +34,8 @@ type forwarding struct {
 	bill  *bill
 	out   *responder
 	claim *requestClaim
+	// revision is nil unless the rest of the request's form could change its route.
+	revision *revision
 
 	// These are zero unless the request is forwarded.
 	ctx            context.Context // of the call; context.Cause returns why it was ended
@@ -73,6 +75,9 @@ func (f *forwarding) forward() {
 		BufferPool:     &f.in.gateway.buffers,
 		FlushInterval:  flushInterval,
 	}
+	if f.revision != nil {
+		f.revision.intercept(&proxy)
+	}
 	defer f.flushBrokenOff()
 	proxy.ServeHTTP(f.out.writer, f.outbound(client, cancel))
 }
@@ -80,7 +85,7 @@ func (f *forwarding) forward() {
 // outbound returns the request to give to the proxy, with the call's context and a limited body.
 func (f *forwarding) outbound(client *http.ResponseController, cancel context.CancelCauseFunc) *http.Request {
 	ctx, r := f.ctx, f.in.http
-	if f.bill.ticket != nil || f.match.inspector != nil {
+	if f.bill.ticket != nil || f.match.inspector != nil || f.revision != nil {
 		ctx = upstream.NoteConnection(ctx, &f.connected)
 	}
 	if r.Body == nil || r.Body == http.NoBody {
@@ -184,7 +189,9 @@ func (f *forwarding) RoundTrip(r *http.Request) (res *http.Response, err error) 
 	case f.in.isGRPCStream():
 		res, err = f.in.gateway.transport.RoundTripHTTP2(r)
 	default:
+		f.revision.setWaiting(true)
 		res, err = f.in.gateway.transport.RoundTrip(r)
+		f.revision.setWaiting(false)
 	}
 	if err == nil {
 		f.connection = res.Header["Connection"]

@@ -16,6 +16,8 @@ type match struct {
 	// rejection is the error that the request gets even if its limits allow it. nil: it is forwarded.
 	rejection *contract.Error
 	exclusion *exclusion // nil unless the request needs something that its plan doesn't include
+	// provisional says that the rest of its form may give the request another rule.
+	provisional bool
 
 	// These are zero on a plain route.
 	api       *foreignAPI
@@ -27,7 +29,7 @@ type match struct {
 // of its limits. It waits for the lookup of a new key.
 func identify(in *request) match {
 	keepEscapes(in.http.URL)
-	rule, plain := in.rules.routes.Match(in.http)
+	rule, plain := in.rules.routes.Match(in.http, in.formMethods)
 	hidesKey := in.findHiddenKey(rule.Public && plain)
 	m := match{caller: in.rules.callerOf(in), rule: rule}
 	m.caller.hidesKey = hidesKey

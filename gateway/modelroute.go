@@ -50,9 +50,9 @@ func inspectorOf(in *request, m *match) (inspector, *contract.Error) {
 }
 
 // unpricedMethod returns an error if r, which is no POST, could still reach a model: through a
-// WebSocket, with a body, or at an upstream that takes the method from a header.
+// WebSocket, or with a body.
 func unpricedMethod(r *http.Request) *contract.Error {
-	if r.ContentLength == 0 && r.Header.Get("Upgrade") == "" && len(route.MethodOverrides(r.Header)) == 0 {
+	if r.ContentLength == 0 && r.Header.Get("Upgrade") == "" {
 		return nil
 	}
 	return &contract.Error{

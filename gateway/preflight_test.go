@@ -21,7 +21,7 @@ func (r *rig) wantPreflight(t *testing.T, status int, path string, more ...heade
 }
 
 const preflightRoutes = "anonymous: {tier: visitors}\n" +
-	"routes: [{pattern: /, cost: 3}, {pattern: /public, public: true}, {pattern: /others, tiers: [visitors]}]\n"
+	"routes: [{pattern: /, cost: 3}, {pattern: /public, public: true, cost: 1}, {pattern: /others, tiers: [visitors]}]\n"
 
 func TestPreflightsCostACustomerNothing(t *testing.T) {
 	for _, cors := range []string{"", `cors: {origins: ["*"]}`, `cors: {origins: ["https://other.example"]}`} {

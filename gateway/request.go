@@ -8,6 +8,7 @@ import (
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/client/admit/grpcreply"
 	"github.com/overten/sluice/client/admit/keysource"
+	"github.com/overten/sluice/gateway/internal/override"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -22,6 +23,8 @@ type request struct {
 	grpc    grpcreply.Protocol // None unless the request is a gRPC call: see grpc.go
 
 	lookupWait time.Duration // how long it has waited for lookups
+
+	formMethods override.Methods // those that its body names: see form.go
 }
 
 // newRequest finds the key of r and gives it an ID. The client's own ID is replaced if it is invalid

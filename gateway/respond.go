@@ -26,12 +26,17 @@ type responder struct {
 	awaitsLookup bool          // that error tells the client to retry, because its key has not been looked up
 }
 
-// begin sets the headers that every response has. asked says that verdict is about the request's own
-// limits, so that its meters are shown too.
+// begin prepares the response, and calls showLimits.
 func (out *responder) begin(verdict *admit.Verdict, asked bool) {
+	out.writer = reply.NewWriter(&out.conn, out.in.http)
+	out.writer.GuardUpload(&out.in.gateway.shutdowns)
+	out.showLimits(verdict, asked)
+}
+
+// showLimits sets the headers that every response has. asked says that verdict is about the request's own
+// limits, so that its meters are shown too.
+func (out *responder) showLimits(verdict *admit.Verdict, asked bool) {
 	in, m, conn := out.in, out.match, &out.conn
-	out.writer = reply.NewWriter(conn, in.http)
-	out.writer.GuardUpload(&in.gateway.shutdowns)
 	h, now := conn.Header(), time.Now()
 	h.Set(contract.HeaderRequestID, in.id)
 	conn.public, conn.keyHeaders = m.rule.Public || m.preflight, in.rules.keyHeaders

@@ -14,7 +14,7 @@ import (
 type bill struct {
 	in         *request
 	ticket     *admit.Ticket // of a run or reservation; nil once it is settled
-	precaution bool          // the request has a lease only because the upstream fails
+	precaution bool          // the request has a lease only so that it can be refunded
 	settled    bool
 	receipt    receipt
 }

@@ -43,7 +43,7 @@ func TestRespelledPathsKeepTheirRulesAndTheirSpelling(t *testing.T) {
 func TestUnescapedCharacterKeepsTheOtherEscapes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.RequestURI) }})
-		for path, want := range map[string]string{"/a%3Bb|c": "/a%3Bb%7Cc", "/a%2Fb|c": string(contract.InvalidRequest)} {
+		for path, want := range map[string]string{"/a%3Bb|c": "/a%3Bb%7Cc", "/a%2Fb|c": "/a%2Fb%7Cc"} {
 			req, _ := http.NewRequestWithContext(t.Context(), "GET", r.url, nil)
 			req.URL.Opaque = path // is sent as it is
 			req.Header.Set("X-Api-Key", pro)

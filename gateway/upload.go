@@ -128,6 +128,9 @@ func uploadRefusal(err error) *contract.Error {
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return &contract.Error{Code: contract.PayloadTooLarge}
 	}
+	if errors.Is(err, errLateMethod) {
+		return &contract.Error{Code: contract.InvalidRequest, Message: "Please send the field _method at the start of the form."}
+	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return &contract.Error{Code: contract.InvalidRequest, Message: "The body of the request took too long."}
 	}

@@ -27,7 +27,7 @@ check-release: vuln build test-all-hosts test-deploy test-docker test-browser co
 
 .PHONY: lint
 lint: bin/tools/golangci-lint bin/tools/buf deadcode ## Lint the Go code and the protos
-	bin/tools/golangci-lint run --build-tags gateways,databases,docker ./...
+	bin/tools/golangci-lint run --build-tags gateways,databases,docker,rack ./...
 	cd $(ROUTERS) && $(CURDIR)/bin/tools/golangci-lint run ./...
 	cd bench && $(GO) vet ./...
 	bin/tools/buf lint
@@ -85,6 +85,12 @@ test-routers: ## Test the Go middleware in net/http, chi, Gin, Echo and Fiber
 .PHONY: test-python
 test-python: ## Run the Python code of the docs and the Go tests
 	$(GO) test -tags python -run Python ./docs/check ./limiter/contract ./client/httplimit ./gateway
+
+.PHONY: install-rack test-rack
+install-rack:
+	ruby -rrack -rwebrick -e '' 2>/dev/null || $(call install,ruby ruby-rack ruby-webrick)
+test-rack: install-rack ## Compare how the gateway and a Rack application read ambiguous requests
+	$(GO) test -count 1 -tags rack -run Rack ./gateway $(ARGS)
 
 .PHONY: platforms
 platforms: ## Type-check for 32-bit Linux, arm, macOS and Windows

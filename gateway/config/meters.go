@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/overten/sluice/gateway/internal/override"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/limiter"
@@ -97,7 +98,7 @@ var modelPaths = []string{"/v1/chat/completions", "/v1/completions", "/v1/respon
 func (c advisor) usageMistakes() []Mistake {
 	table, _ := route.NewTable(c.Routes)
 	routeOf := func(path string) *route.Rule {
-		rule, _ := table.Match(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}})
+		rule, _ := table.Match(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}}, override.Methods{})
 		return rule
 	}
 	var meter string

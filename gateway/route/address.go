@@ -23,7 +23,10 @@ func clientAddress(r *http.Request, trusted []netip.Prefix) netip.Addr {
 	}
 	hops := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",")
 	for _, text := range slices.Backward(hops) {
-		hop := parseHop(strings.TrimSpace(text))
+		if text = strings.TrimSpace(text); text == "" { // a list may have empty elements
+			continue
+		}
+		hop := parseHop(text)
 		if !hop.IsValid() {
 			return addr
 		}

@@ -23,13 +23,15 @@ type Also struct {
 	Tiers []string // of the callers to which the limit applies; empty: all
 
 	Pattern string // of the route that has the entry; a respelled path can get the entries of several
+	path    string // the reading of the request's path that has matched Pattern; "": the path as it is written
 }
 
 // A Part is something about a request by which an Also tells its counts apart.
 type Part struct {
 	Kind PartKind
 	Name string // of the header, the query parameter or the path variable
-	// Normalize makes values the same that differ only in case, or in the leading zeros of a number.
+	// Normalize makes values the same that differ only in case, in the leading zeros of a number, or in
+	// the format suffix of a path variable.
 	Normalize bool
 	Variable  pathmatch.Variable // of a ByPath
 }
@@ -62,8 +64,16 @@ func (a *Also) AppliesTo(tier *limiter.Tier) bool {
 }
 
 // ReadsAddress reports whether the client's address is one of the parts.
-func (a *Also) ReadsAddress() bool {
-	return slices.ContainsFunc(a.By, func(p Part) bool { return p.Kind == ByAddress })
+func (a *Also) ReadsAddress() bool { return a.reads(ByAddress) }
+
+func (a *Also) reads(kind PartKind) bool {
+	return slices.ContainsFunc(a.By, func(p Part) bool { return p.Kind == kind })
+}
+
+// isSame reports whether both entries give a request the same count.
+func (a *Also) isSame(other Also) bool {
+	return a.Tier == other.Tier && slices.Equal(a.By, other.By) && slices.Equal(a.Tiers, other.Tiers) &&
+		a.path == other.path && (a.Pattern == other.Pattern || !a.reads(ByRoute))
 }
 
 // YieldsTo reports whether an address's own count replaces this limit. tier is the one that the
@@ -75,9 +85,18 @@ func (a *Also) YieldsTo(tier string, ownLimits bool) bool {
 	return (tier != a.Tier || ownLimits) && a.ReadsAddress() && !slices.ContainsFunc(a.By, isOther)
 }
 
-// readsPath reports whether one of the route's further limits depends on a path variable.
-func (r *Rule) readsPath() bool {
-	return slices.ContainsFunc(r.Also, func(a Also) bool {
-		return slices.ContainsFunc(a.By, func(p Part) bool { return p.Kind == ByPath })
-	})
+// readingPath returns r for a request whose path has matched it in another reading than the written one.
+// Path variables then have their values from that reading.
+func (r *Rule) readingPath(path string) *Rule {
+	if len(r.Also) == 0 {
+		return r
+	}
+	reading := *r
+	reading.Also = slices.Clone(r.Also)
+	for i := range reading.Also {
+		if a := &reading.Also[i]; a.reads(ByPath) {
+			a.path = path
+		}
+	}
+	return &reading
 }

@@ -2,12 +2,7 @@ package route
 
 import (
 	"crypto/sha256"
-	"net/http"
-	"net/url"
-	"slices"
-	"strings"
 
-	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter/keyname"
 )
 
@@ -66,44 +61,4 @@ func (o *Owner) addKey(key keyname.Item) keyname.Item {
 		return key.Address(o.Address)
 	}
 	return key.APIKey(o.KeyHash)
-}
-
-// valueIn returns the value of a header, a query parameter or a path variable, or "" if there is none. It
-// returns false if upstreams could differ over the value.
-func (p Part) valueIn(req *http.Request) (value string, ok bool) {
-	var values []string
-	switch {
-	case p.Kind == ByPath:
-		values = []string{p.Variable.In(req.URL.EscapedPath())}
-	case p.Kind == ByQuery:
-		for raw := range httptext.QueryValues(req.URL.RawQuery, p.Name) {
-			decoded, err := url.QueryUnescape(raw)
-			if err != nil {
-				return "", false
-			}
-			values = append(values, decoded)
-		}
-	case strings.EqualFold(p.Name, "Host"): // net/http keeps it apart from the other headers
-		values = []string{strings.ToLower(req.Host)}
-	default:
-		values = slices.Collect(httptext.HeaderValues(req.Header, p.Name))
-	}
-	for i, v := range values {
-		if v = strings.TrimSpace(v); p.Normalize {
-			v = normalized(v)
-		}
-		if i > 0 && v != value {
-			return "", false
-		}
-		value = v
-	}
-	return value, true
-}
-
-// normalized returns value in lowercase, or without its leading zeros if it is a whole number.
-func normalized(value string) string {
-	if value == "" || strings.Trim(value, "0123456789") != "" {
-		return strings.ToLower(value)
-	}
-	return strings.TrimLeft(value[:len(value)-1], "0") + value[len(value)-1:]
 }

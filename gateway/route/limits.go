@@ -66,6 +66,13 @@ type Settings struct {
 // AddressBlocked is the error for a request with a key whose address is suspended or revoked.
 var AddressBlocked = &contract.Error{Code: contract.Forbidden, Message: "Requests from this IP address are blocked."}
 
+// Ambiguous is the error for a request that is malformed, or whose readings contradict each other.
+var Ambiguous = &contract.Error{
+	Code: contract.InvalidRequest,
+	Message: "The path or the method could mean more than one endpoint. Please write both exactly as the API documents them, " +
+		"without dot segments, escaped slashes, path parameters or an override of the method.",
+}
+
 // Limits returns the limits of the caller's request on this route, or an error for the client. A
 // request that isn't counted has no items, but its address may still be blocked.
 func (r *Rule) Limits(req *http.Request, c *Caller, s Settings) (Limits, *contract.Error) {
@@ -95,16 +102,31 @@ func (r *Rule) items(req *http.Request, c *Caller, s Settings) (items []Limit, _
 		items = append(items, limitOf(reader.address, cmp.Or(reader.listed.Tier, s.AddressTier)))
 	}
 	reader.owner = ownerOf(c, reader.address)
+	queries := queryReadings(make([]string, 0, 1), req.URL.RawQuery)
 	for _, a := range entries {
-		item, e := reader.item(a)
-		if e != nil {
-			return nil, e
-		}
-		if item.Key != c.Key && !slices.Contains(items, item) { // a request without a key counts for its address anyway
-			items = append(items, item)
+		for _, query := range queries {
+			item, e := reader.item(a, query)
+			if e != nil {
+				return nil, e
+			}
+			if item.Key != c.Key && !slices.Contains(items, item) { // a request without a key counts for its address anyway
+				items = append(items, item)
+			}
+			if len(items) > maxItems(c) {
+				return nil, Ambiguous
+			}
 		}
 	}
 	return items, nil
+}
+
+// maxItems returns how many items fit into one call next to the caller's own limits. Only a request with
+// several readings can have more.
+func maxItems(c *Caller) int {
+	if c.Shared.Tier == nil {
+		return MaxAlso + 1
+	}
+	return MaxAlso
 }
 
 // alsoFor appends the entries of r.Also that apply to the caller.
@@ -149,14 +171,14 @@ type itemReader struct {
 	listed  policy.Resolution // the policy's entry for it
 }
 
-// item returns the count that a has for the request.
-func (r *itemReader) item(a *Also) (Limit, *contract.Error) {
+// item returns the count that a has for the request, in one reading of its query.
+func (r *itemReader) item(a *Also, query string) (Limit, *contract.Error) {
 	if l := &r.listed; hasPlan(l) && a.YieldsTo(l.Tier.Name(), l.OwnLimits()) {
 		return limitOf(r.address, l.Tier), nil
 	}
 	values := make([]string, 0, MaxParts)
 	for _, part := range a.By {
-		value, ok := r.value(a, part)
+		value, ok := r.value(a, part, query)
 		if !ok {
 			return Limit{}, &contract.Error{Code: contract.InvalidRequest, Message: fmt.Sprintf(
 				"The request has different or malformed values for %s. Please send exactly one.", part.Name)}
@@ -173,7 +195,7 @@ func hasPlan(r *policy.Resolution) bool {
 	return r.Known && (r.Entry.Tier != nil || r.Organization != nil || r.OwnLimits())
 }
 
-func (r *itemReader) value(a *Also, part Part) (value string, ok bool) {
+func (r *itemReader) value(a *Also, part Part, query string) (value string, ok bool) {
 	switch part.Kind {
 	case ByCustomer, ByKey:
 		return "", true
@@ -181,6 +203,8 @@ func (r *itemReader) value(a *Also, part Part) (value string, ok bool) {
 		return r.address, true
 	case ByRoute:
 		return a.Pattern, true
+	case ByPath:
+		return part.valueIn(r.request, target{path: cmp.Or(a.path, r.request.URL.EscapedPath())})
 	}
-	return part.valueIn(r.request)
+	return part.valueIn(r.request, target{query: query})
 }

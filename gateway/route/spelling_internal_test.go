@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/overten/sluice/client/admit/modelapi"
+	"github.com/overten/sluice/gateway/internal/override"
 )
 
 func TestRulesOfRespelledPaths(t *testing.T) {
@@ -192,7 +193,11 @@ func respell(t *rapid.T, segments []string, literally bool) (path string) {
 		if !literally {
 			spellings = append(spellings, "/"+s, fmt.Sprintf("%%%x%s", s[0], s[1:]), s+";v=1", "./"+s, "x/%2e%2e/"+s)
 		}
-		path += "/" + rapid.SampledFrom(spellings).Draw(t, "spelling")
+		separators := []string{"/"}
+		if !literally && path != "" && !strings.Contains(path, ";") {
+			separators = append(separators, "/", "%2F", "%2f", "%5C")
+		}
+		path += rapid.SampledFrom(separators).Draw(t, "separator") + rapid.SampledFrom(spellings).Draw(t, "spelling")
 	}
 	return path + rapid.SampledFrom([]string{"", "", "/", ".json", ".JSON/", ".tar.gz"}).Draw(t, "end")
 }
@@ -217,6 +222,54 @@ func TestNoSpellingGetsMilderRules(t *testing.T) {
 			}
 		}
 	})
+}
+
+// overridden returns a POST that names another method in one of the places where upstreams look for it.
+func overridden(t *rapid.T, method, path string) (*http.Request, override.Methods) {
+	r, spelled := httptest.NewRequest(http.MethodPost, path, nil), rapid.SampledFrom([]string{method, strings.ToLower(method)}).Draw(t, "case")
+	switch place := rapid.SampledFrom([]string{"form", "_method", "%5Fmethod", "X-HTTP-Method-Override", "X-Method-Override"}).Draw(t, "place"); {
+	case place == "form":
+		return r, override.Methods{Names: []string{method}, Any: rapid.Bool().Draw(t, "irregular")}
+	case strings.HasPrefix(place, "X-"):
+		r.Header.Set(place, spelled)
+	default:
+		r.URL.RawQuery = "a=1&" + place + "=" + spelled + rapid.SampledFrom([]string{"", "&b=2", "#1"}).Draw(t, "rest")
+	}
+	return r, override.Methods{}
+}
+
+func TestNoOverrideGetsMilderRules(t *testing.T) {
+	words := []string{"admin", "users"}
+	rapid.Check(t, func(t *rapid.T) {
+		a := drawAPI(t, words, []string{"", "", "/", "/{rest...}"})
+		for range 30 {
+			method := rapid.SampledFrom([]string{"GET", "HEAD", "PUT"}).Draw(t, "override")
+			segments := rapid.SliceOfN(rapid.SampledFrom(append(words, "x7")), 1, 3).Draw(t, "path")
+			path := "/" + strings.Join(segments, "/")
+			r, inForm := overridden(t, method, rapid.SampledFrom([]string{path, respell(t, segments, false)}).Draw(t, "spelling"))
+			got, ok := a.table.Match(r, inForm)
+			for _, reading := range []string{http.MethodPost, method} {
+				if rule := milder(got, a.routeOf(reading, path)); ok && rule != "" {
+					t.Fatalf("%s with %v %v has a milder %s than %s %s: %+v", r.URL, r.Header, inForm, rule, reading, path, got)
+				}
+			}
+			// The gateway reads a form only if Diverts says so.
+			plain := httptest.NewRequest(http.MethodPost, path, nil)
+			written, ok := a.table.Match(plain, override.Methods{})
+			if rule := milder(written, a.routeOf(method, path)); ok && rule != "" && !a.table.Diverts(plain, override.Methods{Names: []string{method}}) {
+				t.Fatalf("%s %s has a stricter %s than a POST, but doesn't divert it", method, path, rule)
+			}
+		}
+	})
+}
+
+func TestOnlyAPostCanUseTokens(t *testing.T) {
+	table, _ := NewTable([]Rule{{Pattern: "POST /chat", API: modelapi.OpenAI, Usage: "tokens"}})
+	for request, want := range map[string]bool{"GET /chat?_method=POST": false, "GET /other?_method=POST": true, "POST /chat?_method=GET": true} {
+		if _, ok := match(t, table, request); ok != want {
+			t.Errorf("%s: %t, want %t", request, ok, want)
+		}
+	}
 }
 
 // A request for a listed endpoint gets exactly its route, whatever other spellings are listed and
@@ -244,7 +297,7 @@ func TestListedSpellingsKeepTheirRoutes(t *testing.T) {
 func TestMatchingAPlainPathAllocatesNothing(t *testing.T) {
 	table, _ := NewTable([]Rule{{Pattern: "/"}, {Pattern: "/files/"}, {Pattern: "GET /files/{id}"}})
 	r := httptest.NewRequest("GET", "/files/AbC.json", nil)
-	if allocations := testing.AllocsPerRun(100, func() { table.Match(r) }); allocations > 0 {
+	if allocations := testing.AllocsPerRun(100, func() { table.Match(r, override.Methods{}) }); allocations > 0 {
 		t.Errorf("%v allocations", allocations)
 	}
 }

@@ -16,7 +16,8 @@ func strictest(a, b *Rule) (*Rule, bool) {
 	both.Unlimited = a.Unlimited && b.Unlimited
 	both.Run = a.Run || b.Run
 	both.Meters = largerUnits(a.Meters, b.Meters)
-	ok := both.restrictTiers(b) && both.raiseCost(a, b) && both.addUsage(b) && both.addAlso(b)
+	both.addAlso(b)
+	ok := both.restrictTiers(b) && both.raiseCost(a, b) && both.addUsage(b)
 	return &both, ok && len(both.MeterProblems()) == 0
 }
 
@@ -31,10 +32,14 @@ func largerUnits(a, b map[string]uint32) map[string]uint32 {
 	return larger
 }
 
-// addAlso gives r the further limits of other too. It returns false if there would be too many.
-func (r *Rule) addAlso(other *Rule) bool {
-	r.Also = slices.Concat(r.Also, other.Also)
-	return len(r.Also) <= MaxAlso
+// addAlso gives r the further limits of other that it lacks.
+func (r *Rule) addAlso(other *Rule) {
+	r.Also = slices.Clip(r.Also)
+	for _, a := range other.Also {
+		if !slices.ContainsFunc(r.Also, a.isSame) {
+			r.Also = append(r.Also, a)
+		}
+	}
 }
 
 // restrictTiers keeps the tiers that may use other too. It returns false if there are none.

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/overten/sluice/gateway/internal/override"
 )
 
 // match returns the result of Match for a request such as "GET /a".
@@ -14,53 +16,54 @@ func match(t interface{ Fatal(...any) }, table *Table, request string) (*Rule, b
 	if err != nil {
 		t.Fatal(err)
 	}
-	return table.Match(&http.Request{Method: method, URL: u})
+	return table.Match(&http.Request{Method: method, URL: u}, override.Methods{})
 }
 
-func TestPlainMethod(t *testing.T) {
-	for method, want := range map[string]bool{
-		"GET": true, "POST": true, "M-SEARCH": true, "X": true, "get": false, "Post": false, "POSt": false, "CONNECT": false,
+func TestOnlyMalformedRequestsAreRejectedWithoutRoutes(t *testing.T) {
+	table, _ := NewTable(nil)
+	for want, requests := range map[bool][]string{
+		true: {
+			"GET /", "M-SEARCH /a/b/", "X //a", "GET /a%20b", "GET /a..b/...", "GET /a%252e", "GET /a,b=1:2", "GET /a;x=1", "GET /a%3Bx",
+			"GET /.", "GET /a/..", "GET /%2e", "GET /a%2Fb", "GET /a%5cb", `GET /a\b`, "GET /a/b/../../c",
+		},
+		false: {
+			"get /", "Post /", "CONNECT /", "OPTIONS *", "GET /a%00",
+			"GET /../a", "GET /.%2E/a", "GET /..%2Fa", "GET /a/..;/../b", "GET /a//../../b", `GET /..\a`,
+			"GET " + strings.Repeat("//a", 100), "GET /a%2Fb;c%5C/%2e/" + strings.Repeat("x", 60_000),
+		},
 	} {
-		if got := plainMethod(method); got != want {
-			t.Errorf("%s: %v, want %v", method, got, want)
+		for _, request := range requests {
+			if _, ok := match(t, table, request); ok != want {
+				t.Errorf("%.40s: %t, want %t", request, ok, want)
+			}
 		}
 	}
 }
 
-func TestPlainSegments(t *testing.T) {
-	for path, want := range map[string]bool{
-		"/": true, "/a/b/": true, "//a": true, "/a%20b": true, "/a..b/...": true, "/%61": true, "/a%252e": true, "/a,b=1:2": true,
-		"/.": false, "/a/..": false, "/../a": false, "/%2e": false, "/.%2E/a": false, "/a%2Fb": false, "/a%5cb": false, `/a\b`: false, "/a%00": false,
-		"/a;x=1": true, "/a%3Bx": true,
-	} {
-		u, err := url.ParseRequestURI(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := plainSegments(u.EscapedPath()); got != want {
-			t.Errorf("%s: %v, want %v", path, got, want)
-		}
-	}
-	if plainSegments("") || plainSegments("*") {
-		t.Error("what is no path passes")
-	}
-}
-
-// A request with a path parameter is refused only if the parameter hides its route from upstreams that cut parameters
-// off.
-func TestPathParameters(t *testing.T) {
-	routes, problems := NewTable([]Rule{{Pattern: "POST /templates"}, {Pattern: "/files/"}})
+func TestEachReadingOfAPathCounts(t *testing.T) {
+	table, problems := NewTable([]Rule{
+		{Pattern: "POST /templates", Cost: 5}, {Pattern: "/files/", Cost: 2}, {Pattern: "/papers/", Public: true},
+		{Pattern: "/doi/{id}", Public: true},
+	})
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}
-	for request, want := range map[string]bool{
-		"POST /templates": true, "GET /maps/@1,2;z=3": true, "GET /users;v=1/x": true, "GET /files/a;v=2": true, "GET /templates;x=1": true,
-		"GET /files/report%3B2024.pdf": true, "POST /templates%3Bx=1": true,
-		"POST /templates;x=1": false, "POST /x/..;/templates": false, "POST /templates;/": false, "GET /files;x/a": false, "GET /a/.;x/b": false,
-		"POST /Templates;x=1": false, "POST /templates.json;x=1": true,
+	for want, requests := range map[*Rule][]string{
+		{Public: true}: {"GET /papers/10.1000%2F182", "GET /papers/a;v=2", "GET /papers/a/../b", "GET /doi/a;b"},
+		{}: {
+			"GET /maps/@1,2;z=3", "GET /templates;x=1", "POST /templates%3Bx=1", "GET /packages/@acme%2Fwidgets",
+			"GET /papers%2F1", "GET /doi/a%2Fb", "GET /papers/..%2Fx", "GET /papers;x/a",
+		},
+		{Cost: 2}: {"GET /files;x/a", "GET /files%2Fa", "GET /files%5ca", "GET /papers/%2e%2e/files/", "GET /files/../x", "GET /x/y//../../files/"},
+		{Cost: 5}: {
+			"POST /templates;x=1", "POST /x/..;/templates", "POST /templates;/", "POST /Templates;x=1", "POST /templates.json;x=1",
+			"POST /files/..%2Ftemplates", "POST /%2Fhost/templates",
+		},
 	} {
-		if _, got := match(t, routes, request); got != want {
-			t.Errorf("%s: %v, want %v", request, got, want)
+		for _, request := range requests {
+			if got, ok := match(t, table, request); !ok || got.Cost != want.Cost || got.Public != want.Public {
+				t.Errorf("%s: %+v, %t", request, got, ok)
+			}
 		}
 	}
 }

@@ -58,15 +58,27 @@ const AddressPrefix = "ip:"
 
 // AddressKey returns the key under which requests from a are counted: AddressPrefix and the address. All
 // IPv6 addresses of a /64 network share a key, because a single client usually has the whole network. An
-// IPv4 address must not be in IPv6 notation.
+// IPv4 address within an IPv6 address has the key of the IPv4 address.
 func AddressKey(a netip.Addr) string {
-	switch {
+	switch a = PlainAddress(a); {
 	case !a.IsValid():
 		return AddressPrefix + "unknown" // as for a peer on a Unix socket
 	case a.Is4():
 		return AddressPrefix + a.String()
 	}
 	return AddressPrefix + netip.PrefixFrom(a, 64).Masked().String()
+}
+
+// nat64 has the prefixes that are reserved for translators: 64:ff9b::/96 and, for local use, 64:ff9b:1::/48.
+var nat64 = netip.MustParsePrefix("64:ff9b::/47")
+
+// PlainAddress returns the IPv4 address that a stands for, or else a. A NAT64 translator gives all IPv4
+// clients the same /96 prefix, followed by their own address.
+func PlainAddress(a netip.Addr) netip.Addr {
+	if b := a.As16(); nat64.Contains(a) && [4]byte(b[8:12]) == [4]byte{} {
+		return netip.AddrFrom4([4]byte(b[12:]))
+	}
+	return a.Unmap()
 }
 
 // IsAddress reports whether a key from the gateway is a client's address, which the

@@ -83,6 +83,7 @@ func (s Source) readableValues(r Request) (values []string) {
 		values = slices.Collect(httptext.HeaderValues(r.Header, s.Name))
 	case s.Kind == Query:
 		for raw := range httptext.QueryValues(r.RawQuery, s.Name) {
+			raw, _, _ = strings.Cut(raw, "#")
 			if value, err := url.PathUnescape(raw); err == nil {
 				values = append(values, value)
 			}

@@ -98,7 +98,7 @@ func (s Source) appendValues(values []string, h http.Header, rawQuery string) (_
 		for raw := range httptext.QueryValues(rawQuery, s.Name) {
 			// Keys have no spaces, so a plus is one that the client has not escaped.
 			value, err := url.PathUnescape(raw)
-			if err != nil {
+			if err != nil || strings.Contains(raw, "#") { // for some upstreams the query ends there
 				return values, false
 			}
 			values = append(values, value)

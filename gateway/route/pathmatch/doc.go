@@ -20,6 +20,6 @@
 // Patterns have the syntax of http.ServeMux, whose match is always one of the candidates. As there,
 // /admin/ matches /admin too, but see [Options].
 //
-// Dot segments, escaped separators and path parameters can change which segments a path has. This
-// package takes them literally, and the gateway rejects such requests.
+// Dot segments, escaped separators and path parameters can change which segments a path has. A [Tree]
+// takes them literally, so look up each of the path's [Readings].
 package pathmatch

@@ -76,3 +76,6 @@ func (p *pattern) pathWithin(other *pattern) bool {
 func (p *pattern) hasFewerMethods(other *pattern) bool {
 	return p.method != other.method && (other.method == "" || p.method == http.MethodHead)
 }
+
+// Method returns the method of a pattern, or "" if it is for all methods.
+func Method(text string) string { return parse(text).method }

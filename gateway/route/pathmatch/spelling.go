@@ -12,8 +12,7 @@ type Spelling uint8
 
 // The differences that upstreams may overlook. The examples are for the pattern /a/b.
 const (
-	Host         Spelling = 1 << iota // a first segment that parsers of URLs take for a host: //x/a/b
-	Letters                           // another case, or spaces around a segment: /A/b, /a/b%20
+	Letters      Spelling = 1 << iota // another case, or spaces around a segment: /A/b, /a/b%20
 	Escapes                           // escapes of characters that need none: /%61/b
 	DoubledSlash                      // /a//b
 	EndSlash                          // a slash too many or too few at the end: /a/b/

@@ -1,7 +1,6 @@
 package pathmatch
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 )
@@ -82,19 +81,9 @@ func (c Candidate) hides(other Candidate) bool {
 // Candidates appends the candidates of a request to list, and returns it. path must have its
 // escapes. If no candidate has the Spelling 0, a strict upstream takes the request for no pattern.
 func (t *Tree) Candidates(list []Candidate, method, path string) []Candidate {
-	list = t.appendUnhidden(list, method, path, 0)
-	if strings.HasPrefix(path, "//") {
-		_, afterHost := cutSegment(path)
-		list = t.appendUnhidden(list, method, cmp.Or(afterHost, "/"), Host)
-	}
-	return list
-}
-
-// appendUnhidden appends the matches of path that no other match hides, with spelling added to theirs.
-func (t *Tree) appendUnhidden(list []Candidate, method, path string, spelling Spelling) []Candidate {
 	var room [8]Candidate
 	matches := room[:0]
-	t.root.match(path, spelling, func(c Candidate) {
+	t.root.match(path, 0, func(c Candidate) {
 		if c.pattern.allows(method) {
 			matches = append(matches, c)
 		}

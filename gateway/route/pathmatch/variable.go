@@ -21,9 +21,8 @@ func Variables(pattern string) (all []Variable) {
 	return all
 }
 
-// In returns the variable's value in a path that has its escapes, and matches the pattern in a spelling
-// without Host. Spellings that upstreams overlook give the same value: needless escapes, doubled or
-// final slashes, and parameters after a semicolon.
+// In returns the variable's value in a path that has its escapes, and matches the pattern in some
+// spelling. Needless escapes, and doubled or final slashes, don't change the value.
 func (v Variable) In(path string) string {
 	var texts []string
 	for i := 0; i <= v.segment || v.rest; i++ {
@@ -32,7 +31,6 @@ func (v Variable) In(path string) string {
 			break
 		}
 		if i >= v.segment {
-			raw, _, _ = strings.Cut(raw, ";")
 			texts = append(texts, newSegment(raw).text)
 		}
 	}

@@ -203,5 +203,5 @@ func addressKeyOf(value string) (string, error) {
 	if err != nil {
 		return "", errors.New("the address must be an IP address, as in --by address=203.0.113.7 or --key ip:203.0.113.7")
 	}
-	return keyname.AddressKey(address.Unmap().WithZone("")), nil
+	return keyname.AddressKey(address.WithZone("")), nil
 }

@@ -24,7 +24,7 @@ func CheckAddressKey(key string) error {
 	if !ok {
 		return nil
 	}
-	address, hostBits := network.Addr().Unmap(), network.Addr().BitLen()-network.Bits()
+	address, hostBits := keyname.PlainAddress(network.Addr()), network.Addr().BitLen()-network.Bits()
 	if hostBits > 64 || address.Is4() && hostBits > 0 {
 		return errRange
 	}

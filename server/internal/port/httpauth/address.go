@@ -18,5 +18,5 @@ func keyOfAddress(sent string, byGateway bool) string {
 	if err != nil || address.Is4() { // nginx has "unix:" for a client on a Unix socket
 		return sent
 	}
-	return keyname.AddressKey(address.Unmap())
+	return keyname.AddressKey(address)
 }
