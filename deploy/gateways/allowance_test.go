@@ -119,6 +119,7 @@ func spellings(key string) [][]string {
 		{"Authorization", "Bearer " + key, "X-Api-Key", key},
 		{"Authorization", "Bearer", "X-Api-Key", key},
 		{"Authorization", "Basic " + newKey(), "X-Api-Key", key},
+		{"Authorization", "Bearer " + fmt.Sprintf("%0257s", newKey()), "X-Api-Key", key},
 	}
 }
 

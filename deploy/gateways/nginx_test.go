@@ -112,6 +112,7 @@ func TestNginxKeepsClientsFromOtherCounts(t *testing.T) {
 			for _, path := range []string{"/api/items", "/api/search"} {
 				g.send(t, "GET", path, key, "").says(t, 401, noSuchKey)
 				g.send(t, "GET", path, "", "", "X-Api-Key", key).says(t, 401, noSuchKey)
+				g.send(t, "GET", path, strings.Repeat("eyJ.", 100), "", "X-Api-Key", key).says(t, 401, noSuchKey)
 			}
 		}
 		g.send(t, "GET", "/api/query?key=ip:203.0.113.7", "", "").says(t, 401, noSuchKey)

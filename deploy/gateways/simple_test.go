@@ -46,7 +46,6 @@ func TestSimpleSetup(t *testing.T) {
 	inBothVersions(t, simplePrograms(t), func(t *testing.T, p *program) {
 		node, api := startNode(t), startAPI(t)
 		s := before(node.Addr(), node.HTTPAddr(), api.at)
-		s.sluiceEdits = []edit{{"errors: pass", "anonymous: {tier: enterprise}\nerrors: pass"}} // the default tier allows two requests
 		g := p.startWithoutKeysInLog(t, s)
 		g.api = api
 		for name, run := range map[string]func(*testing.T, *gateway){
@@ -130,8 +129,8 @@ func TestSimpleSetupBehindALoadBalancer(t *testing.T) {
 		s.edits, s.sluiceEdits = edits[p.name], []edit{{"[127.0.0.1/32]", "[127.0.0.1/32, " + balancer + "/32]"}}
 		g := p.start(t, s)
 		for i, c := range []struct{ from, claimed, remaining string }{
-			{balancer, "203.0.113.1", "1"}, {balancer, "203.0.113.2", "1"}, {balancer, "203.0.113.1", "0"},
-			{stranger, "203.0.113.3", "1"}, {stranger, "203.0.113.4", "0"},
+			{balancer, "203.0.113.1", "59"}, {balancer, "203.0.113.2", "59"}, {balancer, "203.0.113.1", "58"},
+			{stranger, "203.0.113.3", "59"}, {stranger, "203.0.113.4", "58"},
 		} {
 			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(c.from)}}
 			client := http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
