@@ -102,7 +102,8 @@ func (d routeDecoder) inherit(routes []writtenRoute, i int, covering []int) rout
 	// Either guess could be expensive: free tokens, or tokens charged for a call that uses no model.
 	if parent := source("usage"); parent != nil && parent.Usage != "" && isCounted(&r) {
 		d.Report(child.fields.Field, "the route %q covers this one and counts tokens, so say whether this route does too: "+
-			"add usage: %s, or usage: none", parent.Pattern, parent.Usage)
+			"add usage: %s, or usage: none. A gateway that still runs 0.6.0 takes none for a meter's name. If it reads this file too, "+
+			"move usage from %[1]q to a route for each of the model's paths instead", parent.Pattern, parent.Usage)
 	}
 	if r.MetersOnly && len(r.MeterNames()) == 0 {
 		d.Report(child.fields.Get("cost"), "can be 0 only on a route with meters or usage: to count nothing, write unlimited: true instead")
