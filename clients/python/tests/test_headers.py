@@ -222,7 +222,7 @@ def test_should_retry(wait: float, expected: tuple[str, str | None]) -> None:
     limiter.deny("k", wait)
     sync.deny("k", wait)
     key = {"X-Api-Key": "k"}
-    responses = [get(sluice.UsageMiddleware(empty, limiter=limiter, key=bearer()), key, method="POST")[1]]
+    responses = [get(sluice.UsageMiddleware(empty, limiter=limiter, key=bearer()), key, "/messages", method="POST")[1]]
     for form in ("dependency", "middleware"):
         app = limited_app(form, limiter)
         app.get("/")(lambda: "ok")

@@ -11,7 +11,7 @@ class Post:
     def __init__(self, middleware, key):
         self.incoming, self.sent = asyncio.Queue(), []
         headers = [(b"authorization", b"Bearer " + key)]
-        scope = {"type": "http", "method": "POST", "path": "/", "query_string": b"", "headers": headers}
+        scope = {"type": "http", "method": "POST", "path": "/v1/messages", "query_string": b"", "headers": headers}
         self.task = asyncio.create_task(middleware(scope, self.incoming.get, self.send))
 
     async def send(self, message):

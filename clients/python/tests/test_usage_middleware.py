@@ -124,10 +124,10 @@ def test_rejected_requests(body, path, status, message, caplog):
 @pytest.mark.parametrize(
     ("body", "path", "options", "reserved"),
     [
-        (REQUEST, "/", {"max_answer_reservation": 50}, 150),
+        (REQUEST, "/v1/completions", {"max_answer_reservation": 50}, 150),
         ({"input": "12345678"}, "/v1/embeddings", {}, 2),
-        (b"\x1f\x8b compressed", "/", {}, 2000),
-        (b'{"prompt": "' + b"x" * 1000, "/", {}, 5000),
+        (b"\x1f\x8b compressed", "/v1/completions", {}, 2000),
+        (b'{"prompt": "' + b"x" * 1000, "/v1/completions", {}, 5000),
     ],
     ids=["capped", "embeddings", "compressed", "too large"],
 )
@@ -151,5 +151,32 @@ def test_a_prompt_above_the_limit_of_an_unverified_key_may_be_retried(monkeypatc
 
 
 def test_background_means_nothing_on_other_routes():
-    status, *_ = post(FakeSluice(meters={"tokens": 10000}), route(JSON, BODY, END), {"background": True}, "/reports")
+    limiter = FakeSluice(meters={"tokens": 10000})
+    status, *_ = post(limiter, route(JSON, BODY, END), {"background": True}, "/reports", calls_model=lambda _: True)
     assert status == 200
+
+
+@pytest.mark.parametrize(
+    ("path", "tokens"),
+    [
+        *((path, 600) for path in ("/v1/chat/completions", "/api/responses", "/v1/Messages/", "/v1/completions.json")),
+        *((path, 0) for path in ("/feedback", "/v1/files", "/v1/messages/count_tokens", "/v1/responses/7/cancel")),
+    ],
+)
+def test_only_model_paths_use_tokens(path, tokens):
+    limiter = FakeSluice()
+    assert post(limiter, route(JSON, b"{}", END), path=path)[0] == 200
+    assert (limiter.used["k"], limiter.used_of("tokens")["k"]) == (1, tokens)
+
+
+def test_other_paths_work_without_tokens():
+    limiter = FakeSluice()
+    limiter.exclude_meter("k", "tokens")
+    assert [post(limiter, route(JSON, BODY, END), path=path)[0] for path in ("/feedback", "/messages")] == [200, 403]
+
+
+def test_an_api_names_its_own_model_paths():
+    limiter, options = FakeSluice(), {"calls_model": lambda request: request.path == "/chat"}
+    for path in ("/chat", "/tickets/7/messages"):
+        post(limiter, route(JSON, BODY, END), path=path, **options)
+    assert (limiter.used["k"], limiter.used_of("tokens")["k"]) == (2, 1000)

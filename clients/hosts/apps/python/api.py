@@ -20,6 +20,6 @@ async def check() -> None:
 @app.get("/run")
 async def run(request: Request) -> None:
     key = request.headers["X-Api-Key"]
-    async with limiter.run(key, ttl=TTL, already_counted=True):
+    async with limiter.run(key, ttl=TTL):
         while not has_ended(key):
             await asyncio.sleep(0.02)

@@ -30,7 +30,7 @@ def check(request: http.HttpRequest) -> http.HttpResponse:
 
 def run(request: http.HttpRequest) -> http.HttpResponse:
     key = request.headers["X-Api-Key"]
-    with limiter.run(key, ttl=TTL, already_counted=True):
+    with limiter.run(key, ttl=TTL):
         while not has_ended(key):
             time.sleep(0.02)
         return check(request)

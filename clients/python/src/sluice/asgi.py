@@ -9,8 +9,9 @@ from typing import Any
 
 from .client import Sluice
 from .contract import Refusal
+from .counted import serving
 from .errors import LimitReached, SluiceError
-from .http import Headers, Request, RequestKeys, Rules, add_headers, added_headers, check_client, id_of
+from .http import Headers, Request, RequestKeys, Rules, add_headers, added_headers, check_client, id_of, note_count
 
 type Message = MutableMapping[str, Any]
 type Receive = Callable[[], Awaitable[Message]]
@@ -20,11 +21,14 @@ type App = Callable[[Message, Receive, Send], Awaitable[None]]
 # The key of the scope under which SluiceMiddleware keeps the function that makes a Refusal of an error.
 _REFUSAL_OF = "sluice.refusal_of"
 
+_POLICY_VIOLATION = 1008  # a close code of WebSockets
+
 
 class SluiceMiddleware:
-    """Asks the limiter about each HTTP request, and answers those that may not pass. See `Rules` for the arguments.
+    """Asks the limiter about each HTTP request and WebSocket handshake, and answers those that may not pass.
 
-    It also answers for a handler that does not catch LimitReached or SluiceError, as of `limiter.run`.
+    See `Rules` for the arguments. It also answers for a handler that does not catch LimitReached or SluiceError, as of
+    `limiter.run`.
     """
 
     def __init__(
@@ -45,14 +49,15 @@ class SluiceMiddleware:
         wrap_starlette()
 
     async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
-        if scope["type"] != "http":
+        if scope["type"] not in ("http", "websocket"):
             await self._app(scope, receive, send)
             return
         client = (scope.get("client") or [""])[0]
         headers = Headers((name.decode("latin-1"), value.decode("latin-1")) for name, value in scope["headers"])
-        request = Request(scope["method"], scope["path"], headers, client, scope)
+        request = Request(scope.get("method", "GET"), scope["path"], headers, client, scope)
         scope[_REFUSAL_OF] = lambda error: self._rules.refusal(error, id_of(request, scope))
-        await _answer_errors(functools.partial(self._limit, request), scope, receive, send)
+        with serving(scope):
+            await _answer_errors(functools.partial(self._limit, request), scope, receive, send)
 
     async def _limit(self, request: Request, scope: Message, receive: Receive, send: Send) -> None:
         skipped = await resolve(self._skip(request)) if self._skip else False
@@ -62,10 +67,11 @@ class SluiceMiddleware:
             try:
                 decision = await self._limiter.check(**question.arguments()) if question.keys else None
             except SluiceError as error:
-                return await send_refusal(self._rules.refusal(error, question.request_id), send)
+                return await send_refusal(self._rules.refusal(error, question.request_id), scope, send)
             if decision is None or not decision.allowed:
-                return await send_refusal(self._rules.refusal(decision, question.request_id), send)
+                return await send_refusal(self._rules.refusal(decision, question.request_id), scope, send)
             add_headers(scope, self._rules.headers(decision, question.request_id), question.keys)
+            note_count(scope, self._limiter, decision, question.keys)
         await self._app(scope, receive, send)
 
 
@@ -77,7 +83,7 @@ async def _answer_errors(app: App, scope: Message, receive: Receive, send: Send)
     except (LimitReached, SluiceError) as error:
         if sender.started:
             raise
-        await send_refusal(scope[_REFUSAL_OF](error), sender)
+        await send_refusal(scope[_REFUSAL_OF](error), scope, sender)
 
 
 async def resolve[T](result: T | Awaitable[T]) -> T:
@@ -105,7 +111,8 @@ def _wrap(middleware: Any) -> None:
         if _REFUSAL_OF in scope:  # a mounted application would answer 500 before SluiceMiddleware sees the error
             self = copy.copy(self)
             self.app = functools.partial(_answer_errors, self.app)
-        await call(self, scope, receive, _Sender(scope, send))
+        with serving(scope):  # for the counts of dependencies
+            await call(self, scope, receive, _Sender(scope, send))
 
     middleware.__call__ = call_with_headers
 
@@ -119,6 +126,7 @@ class _Sender:
         self._send = send
 
     async def __call__(self, message: Message) -> None:
+        self.started |= message["type"] == "websocket.close"
         if message["type"] in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
             self.started = True
             if self._added:
@@ -129,9 +137,13 @@ class _Sender:
         await self._send(message)
 
 
-async def send_refusal(refusal: Refusal, send: Send) -> None:
-    await send({"type": "http.response.start", "status": refusal.status, "headers": _encode(refusal.headers)})
-    await send({"type": "http.response.body", "body": refusal.body})
+async def send_refusal(refusal: Refusal, scope: Message, send: Send) -> None:
+    """Rejects a request or a handshake. A server that can't send a response to a handshake rejects it with 403."""
+    kind = "websocket.http.response" if scope["type"] == "websocket" else "http.response"
+    if scope["type"] == "websocket" and kind not in (scope.get("extensions") or ()):
+        return await send({"type": "websocket.close", "code": _POLICY_VIOLATION})
+    await send({"type": f"{kind}.start", "status": refusal.status, "headers": _encode(refusal.headers)})
+    await send({"type": f"{kind}.body", "body": refusal.body})
 
 
 def _encode(headers: Mapping[str, str]) -> list[tuple[bytes, bytes]]:

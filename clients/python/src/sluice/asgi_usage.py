@@ -9,8 +9,9 @@ from .client import Sluice
 from .contract import Refusal
 from .decision import check_meters
 from .errors import LimitReached, SluiceError
+from .estimate import is_model_path
 from .events import Event
-from .http import Headers, Request, RequestKeys, add_headers
+from .http import Headers, Request, RequestKeys, add_headers, note_count
 from .json_values import MAX_BODY, parse_json
 from .sse import EventStream
 from .uploads import Uploads
@@ -20,11 +21,14 @@ _CLIENT_LEFT = 499  # nginx's status for that, which applications have adopted
 
 
 class UsageMiddleware(SluiceMiddleware):
-    """A SluiceMiddleware that reserves an estimate of `meter` for each POST, and settles the response's `usage`.
+    """A SluiceMiddleware that reserves an estimate of `meter` for each model call, and settles the response's `usage`.
+
+    A model call is a POST to one of the model endpoints of OpenAI's or Anthropic's API, such as /v1/chat/completions.
+    If your API has other paths, `calls_model` tells which POST requests are model calls. Others count as one request.
 
     It reads JSON and server-sent events as they pass. A route that answers in another form, or calls the model several
     times, gives all that the model said to `request.state.usage.add`: then the response is not counted. With `run` each
-    POST takes a slot too. `max_answer_reservation` is as in Usage.
+    model call takes a slot too. `max_answer_reservation` is as in Usage.
     """
 
     def __init__(
@@ -35,6 +39,7 @@ class UsageMiddleware(SluiceMiddleware):
         key: Callable[[Request], RequestKeys | Awaitable[RequestKeys]],
         skip: Callable[[Request], bool | Awaitable[bool]] | None = None,
         refuse: Callable[[Refusal], object] | None = None,
+        calls_model: Callable[[Request], bool | Awaitable[bool]] = lambda request: is_model_path(request.path),
         meter: str = "tokens",
         run: bool = False,
         max_answer_reservation: int | None = None,
@@ -43,17 +48,18 @@ class UsageMiddleware(SluiceMiddleware):
         check_meters("/meter", {meter: 0})
         check_max_answer(max_answer_reservation)
         self._options = {"meter": meter, "run": run, "max_answer_reservation": max_answer_reservation}
+        self._calls_model = calls_model
         self._uploads = Uploads()
 
     async def _limit(self, request: Request, scope: Message, receive: Receive, send: Send) -> None:
-        if request.method != "POST":
+        if request.method != "POST" or not await resolve(self._calls_model(request)):
             return await super()._limit(request, scope, receive, send)
         skipped = await resolve(self._skip(request)) if self._skip else False
         if skipped:
             return await self._app(scope, receive, send)
         question = self._rules.question(await resolve(self._rules.key(request)), request.headers.get("x-request-id"))
         if not question.keys:
-            return await send_refusal(self._rules.refusal(None, question.request_id), send)
+            return await send_refusal(self._rules.refusal(None, question.request_id), scope, send)
         arguments = {**question.arguments(), **self._options, "path": request.path}
         del arguments["explain"]
         async with AsyncExitStack() as stack:
@@ -61,8 +67,9 @@ class UsageMiddleware(SluiceMiddleware):
                 body, receive = await self._uploads.read_ahead(receive)
                 usage = await stack.enter_async_context(reserve_usage(self._limiter, request=body, **arguments))
             except (LimitReached, SluiceError) as error:
-                return await send_refusal(self._rules.refusal(error, question.request_id), send)
+                return await send_refusal(self._rules.refusal(error, question.request_id), scope, send)
             add_headers(scope, self._rules.headers(usage.decision, question.request_id), question.keys)
+            note_count(scope, self._limiter, usage.decision, question.keys)
             scope.setdefault("state", {})["usage"] = usage
             reader = _Reader(usage, send)
             stack.push(reader.end)

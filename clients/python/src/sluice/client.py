@@ -19,7 +19,7 @@ from .credentials import TLS, Credentials, Path
 from .deadline import MAX_EXTENDED, Deadline
 from .decision import Decision, Key, Keys, Meters, key_list, requests_of_check
 from .engine import Engine, Engines
-from .errors import KeyBusy, LimitReached, Overloaded, Undecided
+from .errors import KeyBusy, LimitReached, Overloaded, SluiceError, Undecided
 from .held import Lease, SyncLease
 from .host import is_uwsgi_parent, release_conditions
 from .jobs import Acquisition, Attachment, Check, LimiterJob, Run
@@ -67,6 +67,7 @@ class _Client:
         if not 0 < timeout <= MAX_TIMEOUT:
             raise ValueError(f"timeout is {timeout} seconds, must be above 0 and at most {MAX_TIMEOUT}; 50 ms are 0.05")
         self._open = fail == "open"
+        self._cluster: object = target  # equal for clients that share their counts
         self._engines = Engines(target, Credentials(tls, token_file), timeout, waits=waits, target_only=target_only)
 
     def _pass(self, error: Undecided, job: LimiterJob | None = None) -> Decision:
@@ -172,7 +173,8 @@ class Sluice(_Client):
         The slot is renewed until the job ends. If this process dies, it comes free after `ttl` seconds. A `run_id` that
         is going on already raises AlreadyRunning; empty: a new one. `task_id` is for operators.
 
-        Set `already_counted` if a check has allowed this request. The run then ignores `cost` and the request limits.
+        If a middleware has counted the current request for the key, its first run with a cost of 1 doesn't count again.
+        Set `already_counted` if your own check has allowed it. The run then ignores `cost` and the request limits.
         """
         keys, cost = [Key(key, tier), *key_list(also)], 0 if already_counted else cost
         return self._hold(Run(keys, cost, True, ttl, run_id, task_id, request_id, meters, already_counted))
@@ -230,7 +232,7 @@ class Sluice(_Client):
 
     @asynccontextmanager
     async def _hold(self, run: Run) -> AsyncGenerator[Lease]:
-        job = Acquisition(self._engines.get(), run, self._open)
+        job = Acquisition(self._engines.get(), run, self._open, self._cluster)
         try:
             try:
                 answer, slots = await wait_for(job.begin())
@@ -239,6 +241,7 @@ class Sluice(_Client):
                 decision, slots = self._pass(error, job), []
             lease = Lease(job.engine, slots, job.run_id, _require(decision, "run"))
         except BaseException:
+            job.unclaim()
             job.abandon()
             raise
         try:
@@ -366,16 +369,20 @@ class SyncSluice(_Client):
 
     @contextmanager
     def _hold(self, run: Run) -> Generator[SyncLease]:
-        job = Acquisition(self._engines.get(), run, self._open)
+        job = Acquisition(self._engines.get(), run, self._open, self._cluster)
         yield from _held(job, lambda: self._acquire(job))
 
     def _acquire(self, job: Acquisition) -> SyncLease:
         try:
-            answer, slots = job.engine.background.wait(job.begin)
-            decision = job.read(answer)
-        except Undecided as error:
-            decision, slots = self._pass(error, job), []
-        return SyncLease(job.engine, slots, job.run_id, _require(decision, "run"))
+            try:
+                answer, slots = job.engine.background.wait(job.begin)
+                decision = job.read(answer)
+            except Undecided as error:
+                decision, slots = self._pass(error, job), []
+            return SyncLease(job.engine, slots, job.run_id, _require(decision, "run"))
+        except LimitReached, SluiceError:
+            job.unclaim()
+            raise
 
 
 def _held(job: Acquisition | Attachment, take: Callable[[], SyncLease]) -> Iterator[SyncLease]:

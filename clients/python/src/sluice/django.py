@@ -12,8 +12,9 @@ from django.http.response import HttpResponseBase
 
 from .client import SyncSluice
 from .contract import Refusal
+from .counted import serving, streaming, streaming_async
 from .errors import LimitReached, SluiceError
-from .http import RequestKeys, Rules, add_headers, check_client, id_of, not_async
+from .http import RequestKeys, Rules, add_headers, check_client, id_of, not_async, note_count
 
 type Handler = Callable[[HttpRequest], HttpResponseBase]
 
@@ -58,7 +59,12 @@ class _Middleware:
         if decision is None or not decision.allowed:
             return _answer(self._rules.refusal(decision, question.request_id))
         added = add_headers(request.META, self._rules.headers(decision, question.request_id), question.keys)
-        response = self._get_response(request)
+        note_count(request.META, self._limiter, decision, question.keys)
+        with serving(request.META):
+            response = self._get_response(request)
+        if response.streaming and "Content-Length" not in response.headers:  # a file stays one that servers can send
+            stream = streaming_async if response.is_async else streaming
+            response.streaming_content = stream(request.META, response.streaming_content)
         for name, value in added.complete(response.status_code, list(response.headers.items())):
             response.headers[name] = value
         return response

@@ -27,6 +27,14 @@ _FILE_BYTES = _FILE_TOKENS * BYTES_PER_TOKEN
 _DEFAULT_ANSWER = 1000  # tokens, if the request leaves the length open
 _MAX_MARKUP = 64  # bytes; a longer role or type is counted as text
 
+# How the paths of model endpoints end. Those of batches are here so that they are rejected.
+_MODEL_PATHS = (
+    *("/completions", "/responses", "/responses/compact", "/messages", "/embeddings"),
+    *("/images/generations", "/images/edits", "/audio/transcriptions"),
+    *("/completion", "/embedding", "/infill", "/rerank"),  # llama.cpp and vLLM
+    *("/v1/batches", "/openai/batches", "/messages/batches"),
+)
+
 # The top-level members that the model reads. It reads schemas as JSON, with the names of their members.
 _SCHEMAS = ("tools", "functions", "response_format", "output_config", "output_format", "text", "chat_template_kwargs")
 _CONTENT = (
@@ -94,13 +102,18 @@ def _prompts(prompt: object) -> int:
     return max(len(prompt), 1)
 
 
+def is_model_path(path: str) -> bool:
+    """Reports whether a POST to this path makes a model use tokens, in OpenAI's or Anthropic's API."""
+    return _plain_path(path).endswith(_MODEL_PATHS)
+
+
 def _plain_path(path: str) -> str:
     """Removes the differences that servers may overlook: case, further slashes, and suffixes such as ".json"."""
     return "".join("/" + re.split("[.;]", segment, maxsplit=1)[0] for segment in path.lower().split("/") if segment)
 
 
 def _is_deferred(fields: Mapping[str, Any], path: str) -> bool:
-    """UsageMiddleware covers every POST, so "background" matters only in what looks like a request to a model."""
+    """A path may be any of the application's, so "background" matters only in what looks like a request to a model."""
     if path.endswith(("/v1/batches", "/messages/batches")):
         return True
     if path.endswith("/batches") and fields.keys() & {"input_file_id", "requests"}:

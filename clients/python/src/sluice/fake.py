@@ -260,7 +260,7 @@ class _Fake(_Client):
         fail: Literal["closed", "open"] = "closed",
     ) -> None:
         super().__init__(_TARGET, fail=fail)
-        self._memory = _Limiter(limit, meters)
+        self._cluster = self._memory = _Limiter(limit, meters)
         self._engines = Engines(_TARGET, self._memory, _TIMEOUT, _DENIED_KEYS)
 
     @property

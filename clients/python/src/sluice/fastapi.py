@@ -18,7 +18,7 @@ from .client import Sluice
 from .contract import Refusal, bearer
 from .decision import Decision
 from .errors import LimitReached, SluiceError
-from .http import RequestKeys, Rules, add_headers, added_headers, check_client, id_of
+from .http import RequestKeys, Rules, add_headers, added_headers, check_client, id_of, note_count
 
 
 class Refused(HTTPException):
@@ -56,6 +56,7 @@ class RateLimit:
         if decision is None or not decision.allowed:
             raise self._refused(request, decision, question.request_id)
         headers = add_headers(request.scope, self._rules.headers(decision, question.request_id), question.keys)
+        note_count(request.scope, self._limiter, decision, question.keys)
         response.headers.update(headers)  # where the route can read them
         return decision
 

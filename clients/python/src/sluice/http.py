@@ -11,6 +11,7 @@ from uuid import UUID
 from .caching import HeaderList, needs_privacy, private
 from .client import Sluice, SyncSluice
 from .contract import HasHeaders, Refusal, bearer, ietf_headers, rate_limit_headers, refusal, request_id
+from .counted import Count, counts_of
 from .decision import Decision, Key, check_text
 from .errors import AlreadyRunning, DeferredRequest, LimitReached, SluiceError, Undecided
 
@@ -111,6 +112,13 @@ def add_headers(scope: MutableMapping[str, Any], headers: Mapping[str, str], key
     added.update({n: value for n, value in headers.items() if n not in added or room(headers, n) < room(added, n)})
     added.is_private |= needs_privacy((key.key for key in keys), scope)
     return added
+
+
+def note_count(scope: MutableMapping[str, Any], limiter: object, decision: Decision, keys: list[Key]) -> None:
+    """Records for which keys a limiter has counted a request that it has allowed: see counted.py."""
+    if decision.decided:
+        counted = (key for key in keys if (keys[0].cost if key.cost is None else key.cost) != 0)
+        counts_of(scope).append(Count(getattr(limiter, "_cluster", limiter), counted))
 
 
 def id_of(request: HasHeaders, scope: MutableMapping[str, Any]) -> str:

@@ -7,11 +7,13 @@ from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import compress
 from typing import Any
 
 from .batch import Batchable, add_to_batch
 from .burst import Burst, current_burst
 from .call import Call
+from .counted import Count, claim
 from .credentials import is_request_id
 from .decision import MAX_COST, Decision, Key, Meters, check_requests, check_text, read_decision, read_grant, together
 from .engine import Engine
@@ -200,8 +202,8 @@ class _QueuedCheck:
 class Acquisition(LimiterJob):
     """A run or a reservation. Its result is the node's response and the slots that it granted."""
 
-    def __init__(self, engine: Engine, run: Run, fails_open: bool = False) -> None:
-        """Raises SluiceError if the request must not be sent."""
+    def __init__(self, engine: Engine, run: Run, fails_open: bool = False, cluster: object = None) -> None:
+        """Raises SluiceError if the request must not be sent. `cluster` is that of the client: see counted.py."""
         check_text("/run_id", run.run_id, 256)
         check_text("/task_id", run.task_id, 256)
         super().__init__(engine, check_requests(run.keys, run.cost, run.meters, False, "runs"), run.request_id)
@@ -215,14 +217,39 @@ class Acquisition(LimiterJob):
         self._ttl_ms = milliseconds(run.ttl)
         meters = (run.meters if key.meters is None else key.meters for key in run.keys)
         self._minimums = [each.minimums if isinstance(each, FlexibleMeters) else {} for each in meters]
+        self._count: Count | None = None  # the middleware's, if that pays for this run
+        self._is_counted = self._find_counted_keys(cluster)
         # Remembered denials are about limits that such a run doesn't touch.
-        self._is_slot_only = run.already_counted and not any(r.cost or r.meters for r in self.requests)
+        self._is_slot_only = any(self._is_counted) and not any(r.cost or r.meters for r in self.requests)
         self._may_run = fails_open  # without a decision
         self._result: Future[tuple[Any, list[Slot]]] | None = None
+
+    def _find_counted_keys(self, cluster: object) -> tuple[bool, ...]:
+        """Returns for each key whether its request has been counted before, and sets the cost of those to 0."""
+        run = self._run
+        if run.already_counted:
+            return tuple(key.cost is None for key in run.keys)
+        # A reservation without meters consists of its cost.
+        payable = [
+            key
+            for key, request in zip(run.keys, self.requests)
+            if run.cost == 1 and key.cost is None and (run.slot or request.meters)
+        ]
+        count = self._count = claim(cluster, payable)
+        is_counted = tuple(count is not None and key in payable and count.includes(key) for key in run.keys)
+        for request in compress(self.requests, is_counted):
+            request.cost = 0
+        return is_counted
 
     def begin(self) -> Future[Any]:
         self._result = super().begin()
         return self._result
+
+    def unclaim(self) -> None:
+        """Leaves the middleware's count to the request's next run, because this one has not started."""
+        count, self._count = self._count, None
+        if count is not None:
+            count.give_back()
 
     def abandon(self) -> None:
         """Gives back all that the call has taken or still takes, because its request will not run."""
@@ -244,13 +271,15 @@ class Acquisition(LimiterJob):
                 run_id=self.run_id,
                 task_id=self._run.task_id,
                 ttl_ms=self._ttl_ms,
-                request_cost=None if self._run.already_counted and key.cost is None else request.cost,
+                request_cost=None if is_counted else request.cost,
                 meters=request.meters,
                 min_meters=minimums,
                 estimates=self._estimates(key, minimums),
                 without_slot=not self._run.slot,
             )
-            for key, request, minimums in zip(self._run.keys, self.requests, self._minimums)
+            for key, request, minimums, is_counted in zip(
+                self._run.keys, self.requests, self._minimums, self._is_counted
+            )
         ]
         engine = self.engine
         call = engine.leases.acquire(runs, self._run.keys, self.deadline, self.request_id, lambda: self._may_run)
@@ -272,7 +301,7 @@ class Acquisition(LimiterJob):
     def signature(self) -> Hashable:
         # A run that the caller has named may be going on already, and then it is not denied.
         minimums = tuple(tuple(sorted(meters.items())) for meters in self._minimums)
-        return super().signature(), self._run.slot, self._run.run_id, self._run.already_counted, minimums
+        return super().signature(), self._run.slot, self._run.run_id, self._is_counted, minimums
 
     def remembered(self) -> Decision | None:
         return None if self._is_slot_only else self.engine.denials.find(self.requests, time.monotonic(), self._minimums)

@@ -1,13 +1,14 @@
 """The middleware for WSGI: Flask and others."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from http.client import responses
 from typing import Any
 
 from .client import SyncSluice
 from .contract import Refusal
+from .counted import serving, streaming
 from .errors import SluiceError
-from .http import Headers, Request, RequestKeys, Rules, add_headers, check_client, not_async
+from .http import Headers, Request, RequestKeys, Rules, add_headers, check_client, not_async, note_count
 
 
 class SluiceWSGI:
@@ -45,11 +46,33 @@ class SluiceWSGI:
         if decision is None or not decision.allowed:
             return _answer(self._rules.refusal(decision, question.request_id), start_response)
         added = add_headers(environ, self._rules.headers(decision, question.request_id), question.keys)
+        note_count(environ, self._limiter, decision, question.keys)
+        has_length = False
 
         def start_with_headers(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
+            nonlocal has_length
+            has_length = any(name.lower() == "content-length" for name, _ in headers)
             return start_response(status, added.complete(int(status[:3]), headers), *exc_info)
 
-        return self._app(environ, start_with_headers)
+        with serving(environ):
+            body = self._app(environ, start_with_headers)
+        # Servers send files and lists faster if they get them as they are.
+        return body if has_length or isinstance(body, list) else _Stream(environ, body)
+
+
+class _Stream:
+    """A body that the application makes while the server sends it."""
+
+    def __init__(self, environ: dict[str, Any], body: Iterable[bytes]) -> None:
+        self._environ = environ
+        self._body = body
+
+    def __iter__(self) -> Iterator[bytes]:
+        return streaming(self._environ, self._body)
+
+    def close(self) -> None:
+        if close := getattr(self._body, "close", None):
+            close()
 
 
 def _answer(refusal: Refusal, start_response: Callable[..., Any]) -> Iterable[bytes]:
