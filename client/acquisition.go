@@ -16,7 +16,8 @@ import (
 // An acquisition is a call of Acquire or AcquireAll that is under way. Its slices have one element for each request.
 type acquisition struct {
 	client   *Client
-	reqs     []AcquireRequest // the caller's
+	given    []AcquireRequest // the caller's
+	reqs     []AcquireRequest // the same without the costs that the middleware has counted
 	together bool             // they are sent by AcquireAll; false: the only one is sent by Acquire
 	runs     []*sluicev1.AcquireRequest
 	locks    []*runLock
@@ -27,8 +28,12 @@ type acquisition struct {
 // observers, once for each request. If together is false, reqs must have exactly one element.
 func (c *Client) acquire(ctx context.Context, reqs []AcquireRequest, together bool) (AllGrant, error) {
 	asked := time.Now()
-	a := acquisition{client: c, reqs: reqs, together: together}
+	count, unpaid := c.claimCount(ctx, reqs)
+	a := acquisition{client: c, given: reqs, reqs: unpaid, together: together}
 	g, err := a.decide(ctx, asked)
+	if count != nil && !g.Granted {
+		count.GiveBack()
+	}
 	for i := 0; len(c.observers) > 0 && i < len(reqs); i++ {
 		one := g.grant(i)
 		c.observers.acquired(ctx, asked, &reqs[i], &one, err)
@@ -223,6 +228,9 @@ func (a *acquisition) keepSlots(ctx context.Context, g AllGrant, results []*slui
 		run, ttl := a.runs[i], millis(a.runs[i].GetTtlMs())
 		a.locks[i].takeOver()
 		s := c.newSlot(run, results[i].GetLeaseId())
+		if run.RequestCost == nil { // the middleware may have counted it
+			s.reserved = copyOf(a.given[i].RequestCost)
+		}
 		if i == 0 && paired > 0 {
 			s.id, s.pairedKey = g.Each[paired].PairedLeaseID, c.denials.hash(countedKeyOfRun(a.runs[paired]))
 		}

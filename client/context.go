@@ -16,10 +16,25 @@ type settings struct {
 
 type settingsContextKey struct{}
 
+// A settingsContext takes one allocation, where context.WithValue would take two.
+type settingsContext struct {
+	context.Context
+	settings settings
+}
+
+func (c *settingsContext) Value(key any) any {
+	if key == (settingsContextKey{}) {
+		return &c.settings
+	}
+	return c.Context.Value(key)
+}
+
 // settingsOf returns the settings of ctx, or zero settings if it has none.
 func settingsOf(ctx context.Context) settings {
-	s, _ := ctx.Value(settingsContextKey{}).(settings)
-	return s
+	if s, ok := ctx.Value(settingsContextKey{}).(*settings); ok {
+		return *s
+	}
+	return settings{}
 }
 
 // WithRequestID returns a context whose calls have this request id, under which the limiter logs them.
@@ -32,7 +47,7 @@ func WithRequestID(ctx context.Context, id string) context.Context {
 	}
 	s := settingsOf(ctx)
 	s.requestID = id
-	return context.WithValue(ctx, settingsContextKey{}, s)
+	return &settingsContext{ctx, s}
 }
 
 // RequestID returns the request id that [WithRequestID] gave ctx, or "" if it has none.
@@ -49,7 +64,7 @@ func WithCallTimeout(ctx context.Context, timeout time.Duration) context.Context
 	}
 	s := settingsOf(ctx)
 	s.timeout = timeout
-	return context.WithValue(ctx, settingsContextKey{}, s)
+	return &settingsContext{ctx, s}
 }
 
 // timeoutOf returns how long a call with ctx may take if ctx does not end earlier.

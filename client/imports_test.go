@@ -18,6 +18,7 @@ var may = []string{
 	module + "internal/socket/address",
 	module + "client/admit",
 	module + "client/admit/failopen",
+	module + "client/internal/counted",
 	module + "internal/web/httptext",
 	module + "limiter/keyname",
 	module + "client/admit/modelapi",

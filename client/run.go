@@ -17,7 +17,9 @@ type RunRequest struct {
 	// Cost of the run as a request, in units, as in CheckRequest. nil: 1. Cost(0): the run starts only if a cost of 1
 	// would be allowed, and takes no units.
 	Cost *uint32
-	// AlreadyCounted says that a check has allowed this request. The run then ignores Cost and the request limits.
+	// AlreadyCounted says that your own check has allowed this request. The run then ignores Cost and the request
+	// limits. Behind package httplimit it is not needed: with the request's context, the first run of the key
+	// that costs 1 isn't counted again.
 	AlreadyCounted bool `json:",omitzero"`
 	// Meters are the units that the run reserves of the key's meters. They stay counted unless Lease.SettleMeters says what
 	// it really used, for which you need Start.

@@ -46,6 +46,9 @@
 //     of the lease ([LeaseFromContext]). If no worker attaches the lease, the slot comes free after [Config].RunTTL.
 //     A handler that calls [SetCost] or [SetMeter] leaves no slot for such a worker.
 //
+// A handler or an inner middleware can also start a run itself, with the same client and the request's context. The
+// first such run of the key that costs 1 doesn't count the request again.
+//
 // # Meters
 //
 // [Config].Meters says what a request takes of its key's meters, such as tokens. For each that the tier limits, responses

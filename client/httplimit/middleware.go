@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/client/admit/reply"
+	"github.com/overten/sluice/client/internal/counted"
 	"github.com/overten/sluice/internal/logging/throttle"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/keyname"
@@ -157,6 +158,9 @@ func (m *middleware) admit(ctx context.Context, w *reply.Writer, r *http.Request
 	if !refused && (!req.countsOnlyAddresses() || len(contract.Credentials(r.Header)) > 0) {
 		w.KeepPrivate(m.vary)
 	}
+	if !refused && verdict.Decided && req.Cost > 0 {
+		*r = *r.WithContext(m.withCount(r.Context(), &req)) // r is a copy already
+	}
 	switch {
 	case refused:
 		if e.Code == contract.InternalError && verdict.Err != nil {
@@ -168,6 +172,17 @@ func (m *middleware) admit(ctx context.Context, w *reply.Writer, r *http.Request
 	default:
 		next.ServeHTTP(w.ForHandler(), r)
 	}
+}
+
+// withCount returns a context in which a run doesn't count req again.
+func (m *middleware) withCount(ctx context.Context, req *request) context.Context {
+	var also []counted.Key
+	for _, c := range req.Also {
+		if c.Cost == nil || *c.Cost > 0 {
+			also = append(also, counted.Key{Name: c.Key, Tier: cmp.Or(c.Tier, c.Limits.String())})
+		}
+	}
+	return counted.With(ctx, m.limiter, counted.Key{Name: req.Key, Tier: req.Tier}, also)
 }
 
 // reporting returns a handler that calls Config.WouldDeny and then next. As part of the handler, a
