@@ -122,3 +122,42 @@ func TestRunInAScopeSettlesItsQuotas(t *testing.T) {
 		}
 	})
 }
+
+func TestScopeOfACall(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newScopedKeys(t).ways[0]
+		check := func(key, scope, tier string) string {
+			d := w.decision(&sluicev1.CheckRequest{Key: key + "/" + scope, Scope: scope, Tier: tier})
+			return fmt.Sprint(d.GetRemaining(), " of ", d.GetLimit())
+		}
+		for _, step := range [][4]string{
+			{"own0", "a", "", "1 of 2"}, {"own0", "a", "", "0 of 2"}, {"own0", "b", "", "1 of 2"},
+			{"own0", "login", "company", "49 of 50"}, {"member0", "login", "company", "49 of 50"},
+		} {
+			if got := check(step[0], step[1], step[2]); got != step[3] {
+				t.Errorf("%q: %s are left", step, got)
+			}
+		}
+		// A scope with a tier of its own takes nothing from the customer's plan.
+		w.wantWindowsUsed("own0", "[0 3 0 0]")
+		w.wantWindowsUsed("member0", "[0 0 0 0]")
+		w.wantLeft(organizationCheck(0), 50, 1000)
+	})
+}
+
+func TestAScopeWithItsOwnTierKeepsTheStatusOfALookup(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newScopedKeys(t)
+		c.app.Set("sk_active", `{"tier": "pro"}`)
+		c.app.Set("sk_revoked", `{"tier": "pro", "status": "revoked"}`)
+		c.app.Set("sk_suspended", `{"organization": {"id": "o", "tier": "company", "status": "suspended"}}`)
+		for key, want := range map[string]string{
+			"sk_active": "REASON_UNSPECIFIED 49", "sk_revoked": "REASON_KEY_REVOKED 0", "sk_suspended": "REASON_KEY_SUSPENDED 0", "sk_unknown": "REASON_KEY_UNKNOWN 0",
+		} {
+			d := c.ways[0].decision(&sluicev1.CheckRequest{Key: key + "/login", Scope: "login", Tier: "company"})
+			if got := fmt.Sprint(d.GetReason(), " ", d.GetRemaining()); got != want {
+				t.Errorf("%s: got %s, want %s", key, got, want)
+			}
+		}
+	})
+}

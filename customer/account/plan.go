@@ -84,6 +84,15 @@ func (p Plan) In(o policy.Organization, shared bool) Plan {
 	return p
 }
 
+// WithOnly returns the plan with tier in place of all its limits, including its organization's. The
+// status stays.
+func (p Plan) WithOnly(tier *limiter.Tier) Plan {
+	if p.Tier, p.entry = tier, nil; p.Counts != FallbackCount {
+		p.Counts = OwnCount
+	}
+	return p
+}
+
 // Over returns the plan that results from p and other. p comes from the policy, a gateway or the call. other
 // is what the application or this process's policy says about the same key or organization. The more
 // severe status applies. A listed key also gets from the application what its entry doesn't name. Any other

@@ -343,6 +343,15 @@ type CheckRequest struct {
 	// Only for `sluice gateway`, and ignored from other callers. If the policy has customers and the
 	// key is no customer's, the node counts nothing and sets `Decision.not_a_customer`.
 	CustomersOnly bool `protobuf:"varint,10,opt,name=customers_only,json=customersOnly,proto3" json:"customers_only,omitempty"`
+	// Optional. Gives the key a separate count with this name, such as `login`. Send the key as
+	// `KEY/SCOPE`, as in `org_17/login`, so that a node that doesn't know this field counts it
+	// separately too. With any other key, the field is ignored. The status of `KEY` applies, so a
+	// revoked key is denied in every scope.
+	//
+	// - Without `tier`, the scope has the rate limits and slots of the key's own tier. It shares the
+	//   key's quotas and its organization's limits.
+	// - With `tier`, the scope has only those limits, even if the policy lists the key or looks it up.
+	Scope         string `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -445,6 +454,13 @@ func (x *CheckRequest) GetCustomersOnly() bool {
 		return x.CustomersOnly
 	}
 	return false
+}
+
+func (x *CheckRequest) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
 }
 
 // The response of `Check`.
@@ -2052,7 +2068,9 @@ type AcquireRequest struct {
 	// Set this to leave out the organization of a key that also has limits of its own. Use it for
 	// units that concern only this key, such as a penalty that must not lock out the organization's
 	// other keys. It has no effect on other keys.
-	KeyOnly       bool `protobuf:"varint,16,opt,name=key_only,json=keyOnly,proto3" json:"key_only,omitempty"`
+	KeyOnly bool `protobuf:"varint,16,opt,name=key_only,json=keyOnly,proto3" json:"key_only,omitempty"`
+	// Optional. Gives the key a separate count, as in `CheckRequest.scope`.
+	Scope         string `protobuf:"bytes,17,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2197,6 +2215,13 @@ func (x *AcquireRequest) GetKeyOnly() bool {
 		return x.KeyOnly
 	}
 	return false
+}
+
+func (x *AcquireRequest) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
 }
 
 // The result of one acquisition. It is the response of `Acquire`, and an item in the response of
@@ -3012,7 +3037,7 @@ var File_sluice_v1_rate_limiter_proto protoreflect.FileDescriptor
 
 const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\n" +
-	"\x1csluice/v1/rate_limiter.proto\x12\tsluice.v1\x1a\x17google/rpc/status.proto\"\xef\x03\n" +
+	"\x1csluice/v1/rate_limiter.proto\x12\tsluice.v1\x1a\x17google/rpc/status.proto\"\x85\x04\n" +
 	"\fCheckRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x17\n" +
@@ -3025,7 +3050,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x05quota\x18\b \x03(\v2\".sluice.v1.CheckRequest.QuotaEntryR\x05quota\x12'\n" +
 	"\x0fidempotency_key\x18\t \x01(\tR\x0eidempotencyKey\x12%\n" +
 	"\x0ecustomers_only\x18\n" +
-	" \x01(\bR\rcustomersOnly\x1a9\n" +
+	" \x01(\bR\rcustomersOnly\x12\x14\n" +
+	"\x05scope\x18\v \x01(\tR\x05scope\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +
@@ -3177,7 +3203,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\vacquire_all\x18\x06 \x01(\v2\x1d.sluice.v1.AcquireAllResponseH\x00R\n" +
 	"acquireAll\x126\n" +
 	"\arelease\x18\a \x01(\v2\x1a.sluice.v1.ReleaseResponseH\x00R\areleaseB\b\n" +
-	"\x06result\"\xc0\x06\n" +
+	"\x06result\"\xd6\x06\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -3196,7 +3222,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"min_meters\x18\r \x03(\v2(.sluice.v1.AcquireRequest.MinMetersEntryR\tminMeters\x128\n" +
 	"\testimates\x18\x0e \x01(\v2\x15.sluice.v1.MeterNamesH\x01R\testimates\x88\x01\x01\x12%\n" +
 	"\x0ecustomers_only\x18\x0f \x01(\bR\rcustomersOnly\x12\x19\n" +
-	"\bkey_only\x18\x10 \x01(\bR\akeyOnly\x1a9\n" +
+	"\bkey_only\x18\x10 \x01(\bR\akeyOnly\x12\x14\n" +
+	"\x05scope\x18\x11 \x01(\tR\x05scope\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +

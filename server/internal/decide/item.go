@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"strings"
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
@@ -18,6 +19,8 @@ type Item struct {
 	Key   string
 	Scope string // gives the key separate rate limits and slots, under Key + "/" + Scope: see scope.go
 	Tier  string // a tier's name, or limits; "": the policy says it
+	// TierIsForScope says that Tier replaces the key's plan in Scope, even if the key is a customer's.
+	TierIsForScope bool
 	// Organization is the ID of the key's organization if the key has no limits of its own. It counts
 	// only if the caller has looked up the key itself, and Tier is then the organization's.
 	Organization string
@@ -47,6 +50,23 @@ type Item struct {
 	// IdempotencyKey is the same in each try of a check, so that the check counts once. It may be empty,
 	// and runs and rules ignore it. A port must never take it from something that a customer controls.
 	IdempotencyKey string
+}
+
+// CutScope splits a key of the form KEY/SCOPE, and returns any other key as it is, with no scope.
+// Callers send that form so that nodes that know no scopes use the same count.
+func CutScope(whole, named string) (key, scope string) {
+	if key, ok := strings.CutSuffix(whole, "/"+named); ok && key != "" && named != "" {
+		return key, named
+	}
+	return whole, ""
+}
+
+// UseScopeOfCall applies the field scope of a check or an acquisition. Set Key and Tier before.
+func (item *Item) UseScopeOfCall(scope string) {
+	if scope != "" && !item.namesOrganization() {
+		item.Key, item.Scope = CutScope(item.Key, scope)
+		item.TierIsForScope = item.Scope != "" && item.Tier != ""
+	}
 }
 
 // countedKey returns the key under which the item is counted.

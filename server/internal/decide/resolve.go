@@ -154,6 +154,9 @@ func (r *resolver) use(it *resolved, plan account.Plan) {
 	if it.notACustomer = it.customersOnly && plan.Status == policy.Active && !plan.IsKnown(); it.notACustomer {
 		plan = account.Plan{}
 	}
+	if it.unscoped != nil && it.unscoped.tierOfScope != nil {
+		plan = plan.WithOnly(it.unscoped.tierOfScope)
+	}
 	it.plan, it.key, it.tier, it.refused, it.subject = plan, it.named, plan.Tier, plan.Refusal(), plan.Subject()
 	it.listedOrganization, it.addsOrganization, it.addsQuotas, it.sponsor = false, false, false, 0
 	if it.refused != limiter.ReasonNone {

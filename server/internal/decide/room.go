@@ -26,6 +26,9 @@ func (r *resolver) noteRoom(it *resolved, item *Item, of *policy.Resolution) {
 	if item.Scope != "" {
 		it.unscoped = &unscopedKeys{own: r.service.Hasher.Key(item.Key)}
 		it.scopeOf = it.unscoped.own.Sponsor()
+		if item.TierIsForScope {
+			it.unscoped.tierOfScope, _ = r.rules.policy.OfCall(item.Tier) // start reports an unknown tier
+		}
 	}
 }
 

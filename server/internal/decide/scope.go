@@ -10,6 +10,8 @@ import (
 // count gets only the rest of the tier. A companion takes the quotas from the count that the key has
 // without a scope. For a run that is a reservation, because the slots belong to the scope.
 //
+// A caller may instead give a scope a tier of its own. Only the status of the key's plan then applies.
+//
 // A lease ID has room for two leases. If the key also has an organization, the ID stands for the scope
 // and the organization, and the quotas keep what the run has reserved.
 
@@ -17,12 +19,14 @@ import (
 type unscopedKeys struct {
 	own      limiter.Key
 	fallback limiter.Key // zero unless the key may use its fallback count
+	// tierOfScope replaces the limits of the key's plan. It is nil unless the item has TierIsForScope.
+	tierOfScope *limiter.Tier
 }
 
 // sharesQuotas reports whether an item with a scope and an active plan has quotas that count without
 // the scope.
 func (it *resolved) sharesQuotas() bool {
-	return !it.countsForOrganization() && policy.HasQuotas(it.tier)
+	return it.unscoped.tierOfScope == nil && !it.countsForOrganization() && policy.HasQuotas(it.tier)
 }
 
 // splitQuotas removes the quotas from a scoped item's tier, and returns the companion that has them.

@@ -17,12 +17,14 @@ import (
 
 // CheckItem returns a check as an item. Package rpc parses the same fields by hand.
 func CheckItem(req *sluicev1.CheckRequest) decide.Item {
-	return decide.Item{
+	item := decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetCost(), HasCost: req != nil && req.Cost != nil, Explain: req.GetExplain(),
 		RequestID: req.GetRequestId(), Meters: Meters(req.GetMeters()), Organization: req.GetOrganization(), Quota: req.GetQuota(),
 		CustomersOnly:  req.GetCustomersOnly(),
 		IdempotencyKey: req.GetIdempotencyKey(),
 	}
+	item.UseScopeOfCall(req.GetScope())
+	return item
 }
 
 // Decision returns the verdict, windows and meters of r as a new message. r.Err must be nil. Package rpc encodes the same fields
@@ -143,7 +145,7 @@ func CheckAll(c *decide.Call, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAll
 
 // RunItem returns an acquisition as an item.
 func RunItem(req *sluicev1.AcquireRequest) decide.Item {
-	return decide.Item{
+	item := decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil, Meters: runMeters(req),
 		Organization: req.GetOrganization(), Quota: req.GetQuota(), CustomersOnly: req.GetCustomersOnly(), KeyOnly: req.GetKeyOnly(),
 		Run: &decide.Run{
@@ -152,6 +154,8 @@ func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 			SeeksLostLease: req.GetSeekLostLease(), Estimates: estimates(req),
 		},
 	}
+	item.UseScopeOfCall(req.GetScope())
+	return item
 }
 
 // estimates returns the names of an acquisition's estimates, or nil if it leaves them to the default.

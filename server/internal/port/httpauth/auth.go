@@ -137,8 +137,10 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 	if err := a.readQuery(query); err != nil {
 		return a, err
 	}
+	// Only the query may turn scopes on: some gateways pass on all headers, and their clients could
+	// choose a new count for every request.
 	if query.Get("scoped") == "1" {
-		a.item.Key, a.item.Scope = cutScope(key, valueOf(r.Header, ScopeHeader))
+		a.item.Key, a.item.Scope = decide.CutScope(key, valueOf(r.Header, ScopeHeader))
 	}
 	if keyname.IsAddress(key) {
 		a.item.Key = keyOfAddress(a.item.Key, query.Get("address") == "1")
@@ -169,17 +171,6 @@ func (a *authRequest) readUnits(h http.Header) error {
 		a.item.Cost, a.item.Meters = units, api.Meters(meters)
 	}
 	return nil
-}
-
-// cutScope splits a key of the form KEY/SCOPE, and returns any other key as it is, with no scope.
-// Gateways send that form so that nodes that know no scopes use the same count. Only the query may
-// turn this on: some gateways pass on all headers, and their clients could choose a new count for
-// every request.
-func cutScope(whole, named string) (key, scope string) {
-	if key, ok := strings.CutSuffix(whole, "/"+named); ok && key != "" && named != "" {
-		return key, named
-	}
-	return whole, ""
 }
 
 // apiKeyOf returns the API key in a request's headers, or "" if there is no valid one. It reads

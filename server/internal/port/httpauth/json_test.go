@@ -152,7 +152,7 @@ func TestBadJSONIsExplainedWithoutRepeatingIt(t *testing.T) {
 	r := start(t, nil)
 	for body, want := range map[string]string{
 		``:                                    "is not a JSON CheckRequest: it is empty.",
-		`{"key": "sk_secret", "colour": 1}`:   "(line 1:22: an unknown field; the fields are key, tier, cost, explain, request_id, meters, organization, quota, idempotency_key)",
+		`{"key": "sk_secret", "colour": 1}`:   "(line 1:22: an unknown field; the fields are key, tier, cost, explain, request_id, meters, organization, quota, idempotency_key, scope)",
 		`{"sk_secret": "a"}`:                  "(line 1:2: an unknown field;",
 		`{"key": "a", "key": "sk_secret"}`:    "(line 1:14: a field that is there twice)",
 		`{"key": sk_secret}`:                  "(line 1:9: a syntax error)",
@@ -177,7 +177,7 @@ func TestBadJSONIsExplainedWithoutRepeatingIt(t *testing.T) {
 	if a, _ := r.post("/v1/acquire", `{"attempt": 18446744073709551616}`); !strings.Contains(a.body, "attempt must be a whole number from 0 to") {
 		t.Errorf("an attempt that is too large: %s", a.body)
 	}
-	if a, _ := r.post("/v1/check/batch", `{"checks": [{"api_key": "a"}]}`); !strings.Contains(a.body, "the fields are checks (each with key, tier, cost, explain, request_id, meters, organization, quota, idempotency_key)") {
+	if a, _ := r.post("/v1/check/batch", `{"checks": [{"api_key": "a"}]}`); !strings.Contains(a.body, "the fields are checks (each with key, tier, cost, explain, request_id, meters, organization, quota, idempotency_key, scope)") {
 		t.Errorf("an unknown field in a batch: %s", a.body)
 	}
 	if a, _ := r.post("/v1/check", `{}`, "Content-Type", "text/plain"); a.status != 400 {

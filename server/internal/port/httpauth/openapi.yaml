@@ -237,6 +237,7 @@ components:
         organization: {type: string, maxLength: 200, description: "Used only by sluice gateway, over gRPC. Nodes find a key's organization themselves."}
         quota: {type: object, additionalProperties: {type: integer, minimum: 1, maximum: 1000000000}, description: "Used only by sluice gateway, over gRPC. Nodes get a customer's quota from the key lookup."}
         idempotency_key: {type: string, maxLength: 128, description: "A random value that is new for each request, and the same in all tries of its check. A retry of an allowed check within 5 seconds is allowed and counts nothing. Never use a value that your customer can choose, such as X-Request-Id."}
+        scope: {type: string, description: "Gives the key a separate count with this name. Send the key as KEY/SCOPE. With a tier, the scope has only that tier's limits. Without one, it has the key's own rate limits, and shares its quotas and its organization's limits."}
     CheckBatchRequest:
       type: object
       additionalProperties: false
@@ -270,6 +271,7 @@ components:
         min_meters: {type: object, additionalProperties: {type: integer, minimum: 0}, description: "The smallest reservation that will do, by meter name. The node may then reserve less than meters asks for, and reports the amount in the meter's field fitted."}
         estimates: {type: object, properties: {names: {type: array, items: {type: string}}}, description: "The amounts that are estimates: names of meters, and requests for request_cost. By default all meters are estimates. With without_slot, request_cost is one too, unless it is 1 and the request has meters."}
         key_only: {type: boolean, description: "Set to true to leave out the organization of a key that also has limits of its own, as for a penalty that concerns only this key."}
+        scope: {type: string, description: "Gives the key a separate count, as in a check."}
     AcquireAllRequest:
       type: object
       additionalProperties: false

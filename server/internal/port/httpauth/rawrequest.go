@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/server/internal/decide"
 )
 
 // A rawRequest has what a rejection needs to know about a request for /v1/auth.
@@ -104,7 +105,7 @@ func (r *rawRequest) scanFields(fields string) bool {
 	}
 	whole := contract.APIKey(authorization, apiKey)
 	if r.key = whole; r.scoped {
-		r.key, _ = cutScope(whole, scope)
+		r.key, _ = decide.CutScope(whole, scope)
 	}
 	r.id = usableID(r.id, whole, r.key)
 	return r.key != ""

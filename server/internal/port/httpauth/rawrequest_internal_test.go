@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/server/internal/decide"
 )
 
 // rawRequests says for each request whether it may be rejected without net/http.
@@ -73,7 +74,7 @@ func FuzzScanAgreesWithNetHTTP(f *testing.F) {
 		}
 		want.wait, _ = parseWait(query.Get("wait"))
 		if want.scoped {
-			want.key, _ = cutScope(want.key, r.Header.Get(ScopeHeader))
+			want.key, _ = decide.CutScope(want.key, r.Header.Get(ScopeHeader))
 		}
 		want.id = usableID(r.Header.Get(contract.HeaderRequestID), apiKeyOf(r.Header), want.key)
 		if got != want {

@@ -69,6 +69,7 @@ const (
 // false if b is no CheckRequest, and c must not be used then. It does not validate the values. c.Meters becomes a part of *room,
 // which grows for it: room must not be nil, may be empty, and is shared by the checks of a batch.
 func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
+	var scope string
 	for len(b) > 0 {
 		// Nearly all fields have a tag of one byte, and a length or a value of one byte.
 		if len(b) > 1 && b[1] < 0x80 {
@@ -110,7 +111,7 @@ func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 		}
 		f, n := consumeField(b)
 		if n < 0 || !f.text(1, &c.Key) || !f.text(2, &c.Tier) || !f.text(5, &c.RequestID) || !f.text(7, &c.Organization) ||
-			!f.text(9, &c.IdempotencyKey) ||
+			!f.text(9, &c.IdempotencyKey) || !f.text(11, &scope) ||
 			f.is(6, protowire.BytesType) && !parseMeter(c, f.bytes, room) || f.is(8, protowire.BytesType) && !parseQuotaLimit(c, f.bytes) {
 			return false
 		}
@@ -121,6 +122,7 @@ func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 		f.bool(10, &c.CustomersOnly)
 		b = b[n:]
 	}
+	c.UseScopeOfCall(scope)
 	return true
 }
 
