@@ -11,7 +11,7 @@ app.get('/hello', (_request, response) => void response.send('hello\n'))
 
 // An export holds one of the key's slots while it is made.
 app.post('/exports', async (request, response) => {
-  const text = await limiter.run(key(request)!, { alreadyCounted: true }, signal => makeExport(signal))
+  const text = await limiter.run(key(request)!, signal => makeExport(signal))
   response.send(text)
 })
 app.use(limitErrors)

@@ -13,7 +13,7 @@ app.get('/healthz', () => 'ok\n')
 app.get('/hello', () => 'hello\n')
 
 // An export holds one of the key's slots while it is made.
-app.post('/exports', request => limiter.run(key(request)!, { alreadyCounted: true }, signal => makeExport(signal)))
+app.post('/exports', request => limiter.run(key(request)!, signal => makeExport(signal)))
 
 async function makeExport(signal: AbortSignal): Promise<string> {
   await new Promise(resolve => setTimeout(resolve, 500))

@@ -47,6 +47,7 @@ function writeCheck(request: CheckRequest, requestId: string): void {
   if (request.explain) writeNumber(4, 1)
   writeText(5, requestId)
   writeText(9, request.idempotencyKey)
+  writeText(11, request.scope)
 }
 
 /** Writes a number below 2^31. */

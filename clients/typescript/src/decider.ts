@@ -75,13 +75,6 @@ export class Decider {
     return decisions ? { answer: { granted: false, results: decisions.map(resultOfRun) }, inPlaceOf: failure } : { failure: { ...failure, failsClosed } }
   }
 
-  /** Returns what stands in for a decision about a check that is not sent, because the call before it got none. */
-  recallCheck(check: CheckRequest): Result<'recall'> {
-    const rejection = this.deniedKeys.rejectionFor([check])
-    const denial = this.denials.recall(check)
-    return rejection && !denial ? { failure: { ...rejection, failsClosed: true } } : { answer: { denial } }
-  }
-
   /** Returns the result of a call as it is sent to the application. */
   resultOf<T>({ answer, failure }: Outcome<T>): { answer: T; failure?: undefined } | { answer?: undefined; failure: Failure } {
     if (answer || !isUndecided(failure!)) this.hasResponded = true
@@ -166,7 +159,7 @@ function asAll(outcome: CheckOutcome): Outcome<CheckAllResponse> {
 function withIdempotencyKey(checks: CheckRequest[]): CheckRequest[] {
   if (!checks.some(({ cost, meters }) => cost !== 0 || Object.values(meters ?? {}).some(units => units > 0))) return checks
   const idempotencyKey = randomHex(24)
-  return checks.map(({ key, tier, cost, explain, meters }) => ({ key, tier, cost, explain, meters, idempotencyKey }))
+  return checks.map(({ key, tier, cost, explain, meters, scope }) => ({ key, tier, cost, explain, meters, scope, idempotencyKey }))
 }
 
 /** Calls share a queue if they have all keys in common. So a key that many customers share does not put them in one queue. */

@@ -2,7 +2,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 // eslint-disable-next-line @typescript-eslint/ban-ts-comment -- only users without Express have an error here
 /** @ts-ignore Without the types of Express these are any. */
 import type { Request, Response } from 'express'
-import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions } from './http.js'
+import { withCount } from './counted.js'
+import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions, type Verdict } from './http.js'
 import { checkLimiter } from './options.js'
 import type { Sluice } from './sluice.js'
 
@@ -20,15 +21,17 @@ export function rateLimit(
 ): (request: IncomingMessage, response: ServerResponse, next: Next) => void {
   checkLimiter(limiter)
   return (request, response, next) => {
-    limit(limiter, options, request as Request, response as Response).then(passes => (passes ? next() : undefined), next)
+    limit(limiter, options, request as Request, response as Response).then(verdict => {
+      if (!verdict?.refusal) withCount(verdict?.count, next)
+    }, next)
   }
 }
 
-/** Decides about a request, and returns true if it may pass. Otherwise it is answered. */
-async function limit(limiter: Sluice, options: LimitOptions<Request, Response>, request: Request, response: Response): Promise<boolean> {
+/** Decides about a request, and answers it if it may not pass. */
+async function limit(limiter: Sluice, options: LimitOptions<Request, Response>, request: Request, response: Response): Promise<Verdict | undefined> {
   const verdict = await decide(limiter, options, request, request.headers)
   if (verdict) setHeaders(response, verdict)
-  if (!verdict?.refusal) return true
+  if (!verdict?.refusal) return verdict
   response.statusCode = verdict.refusal.status
   if (options.handler) {
     response.removeHeader('Content-Type')
@@ -36,7 +39,7 @@ async function limit(limiter: Sluice, options: LimitOptions<Request, Response>, 
   } else {
     response.end(bodyOf(verdict.refusal))
   }
-  return false
+  return verdict
 }
 
 /**

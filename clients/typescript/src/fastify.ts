@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions } from './http.js'
+import { withCount } from './counted.js'
+import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions, type Verdict } from './http.js'
 import { checkLimiter } from './options.js'
 import type { Sluice } from './sluice.js'
 
@@ -15,17 +16,24 @@ export interface FastifyLimitOptions extends LimitOptions<FastifyRequest, Fastif
  */
 export async function rateLimit(app: FastifyInstance, options: FastifyLimitOptions): Promise<void> {
   checkLimiter(options.limiter)
-  app.addHook('onRequest', async (request, reply) => {
-    const verdict = await decide(options.limiter, options, request, request.headers)
-    // Headers of the reply would be lost if a route writes to the raw response, as streams of events do.
-    if (verdict) setHeaders(reply.raw, verdict)
-    if (!verdict?.refusal) return
-    reply.code(verdict.refusal.status).headers(verdict.headers) // in place of what earlier hooks have set
-    if (!options.handler) return reply.send(bodyOf(verdict.refusal))
-    reply.removeHeader('Content-Type')
-    await options.handler(request, reply, verdict.refusal)
-    return reply
+  // An async hook couldn't pass its context on to the route.
+  app.addHook('onRequest', (request, reply, done) => {
+    limit(options, request, reply).then(verdict => {
+      if (!verdict?.refusal) withCount(verdict?.count, done)
+    }, (error: unknown) => done((error ?? new Error('the rate limit hook failed')) as Error))
   })
+}
+
+/** Decides about a request, and answers it if it may not pass. */
+async function limit(options: FastifyLimitOptions, request: FastifyRequest, reply: FastifyReply): Promise<Verdict | undefined> {
+  const verdict = await decide(options.limiter, options, request, request.headers)
+  // Headers of the reply would be lost if a route writes to the raw response, as streams of events do.
+  if (verdict) setHeaders(reply.raw, verdict)
+  if (!verdict?.refusal) return verdict
+  reply.code(verdict.refusal.status).headers(verdict.headers) // in place of what earlier hooks have set
+  if (options.handler) await options.handler(request, reply.removeHeader('Content-Type'), verdict.refusal)
+  else reply.send(bodyOf(verdict.refusal))
+  return verdict
 }
 
 // Without this mark of Fastify's the hook would hold for routes inside of the plugin only.

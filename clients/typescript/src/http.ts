@@ -2,6 +2,7 @@
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import { keepPrivate, needsPrivacy } from './caching.js'
 import { ietfHeadersOf, refusalOfDenial, refusalOfError, refusalOfKey, type Refusal } from './contract.js'
+import type { Count } from './counted.js'
 import { SluiceError, Undecided } from './errors.js'
 import { isRequestId, type Key } from './options.js'
 import { randomHex } from './random.js'
@@ -34,6 +35,8 @@ export interface Verdict {
   refusal?: Refusal
   /** The request passes with an API key, so shared caches must not store its response. */
   isPrivate?: boolean
+  /** Absent unless the request passes and was counted. */
+  count?: Count
 }
 
 /** Decides about a request. Returns undefined if it is to be skipped. */
@@ -54,7 +57,8 @@ export async function decide<Request, Response>(
     const decision = await limiter.check(key, { ...rest, also, explain: options.ietf, requestId: headers['X-Request-Id'] })
     if (options.ietf) Object.assign(headers, ietfHeadersOf(decision))
     if (!decision.allowed) return refusedBy(refusalOfDenial(decision), headers)
-    return { headers: { ...headers, ...decision.headers }, isPrivate: needsPrivacy(keys.map(k => k.key), received) }
+    const count = decision.decided ? { limiter, keys: keys.filter(k => (k.cost ?? first.cost) !== 0) } : undefined
+    return { headers: { ...headers, ...decision.headers }, isPrivate: needsPrivacy(keys.map(k => k.key), received), count }
   } catch (error) {
     if (!(error instanceof Undecided)) limiter.log.warn(`sluice: the limiter rejected a call: ${String(error)} [request ${headers['X-Request-Id']}]`)
     return refusedBy(refusalOfError(error), headers)

@@ -12,6 +12,7 @@ export interface CheckRequest {
   requestId?: string
   meters?: Meters
   idempotencyKey?: string
+  scope?: string
 }
 
 export interface WindowState {
@@ -108,6 +109,7 @@ export interface AcquireRequest {
   meters?: Meters
   minMeters?: Meters
   estimates?: { names: string[] }
+  scope?: string
 }
 
 export interface AcquireResponse {

@@ -62,6 +62,11 @@ export interface CheckOptions extends Omit<Key, 'key'> {
   explain?: boolean
   /** The id under which nodes log the call: 1 to 128 of A-Z, a-z, 0-9, dot, underscore and hyphen. */
   requestId?: string
+  /**
+   * The scope with which the first key ends: see `CheckRequest.scope` in the gRPC API.
+   * @internal
+   */
+  scope?: string
 }
 
 export interface AttachOptions {
@@ -76,7 +81,10 @@ export interface RunOptions extends Omit<CheckOptions, 'explain'>, AttachOptions
   runId?: string
   /** Is shown to operators with the run. */
   taskId?: string
-  /** Set it if a check has allowed this request. The run then ignores `cost` and the request limits. */
+  /**
+   * Set it if your own check has allowed this request. The run then ignores `cost` and the request limits. Behind the middleware
+   * it is not needed: a request's first run of the key that costs 1 isn't counted again.
+   */
   alreadyCounted?: boolean
 }
 
@@ -120,6 +128,7 @@ export function checksOf(key: string, o: CheckOptions): CheckRequest[] {
   if (also != null && !Array.isArray(also)) throw wrong('also', 'must be a list')
   if (also && also.length > 7) throw wrong('also', `has ${also.length} keys, may have 7`)
   const checks = [checkOf({ key, tier: o.tier }, o, '')]
+  if (o.scope) checks[0]!.scope = o.scope
   also?.map(keyOf).forEach((k, i) => {
     if (checks.some(other => identityOf(other) === identityOf(k))) throw wrong(`also[${i}].key`, 'is there twice')
     checks.push(checkOf(k, o, `also[${i}].`))
@@ -148,7 +157,7 @@ export function runsOf(key: string, o: RunOptions, withoutSlot: boolean, newId: 
   return checksOf(key, o.alreadyCounted ? { ...o, cost: 0 } : o).map((c, i) => {
     if (withoutSlot && c.cost === 0 && !c.meters) throw wrong('cost', 'is 0, and there is nothing to reserve')
     const skipsWindows = o.alreadyCounted && (i === 0 || keyOf(o.also![i - 1]!).cost === undefined)
-    return { key: c.key, tier: c.tier, runId, taskId, ttlMs, requestCost: skipsWindows ? undefined : c.cost, withoutSlot, meters: c.meters }
+    return { key: c.key, tier: c.tier, runId, taskId, ttlMs, requestCost: skipsWindows ? undefined : c.cost, withoutSlot, meters: c.meters, scope: c.scope }
   })
 }
 

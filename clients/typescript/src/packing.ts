@@ -16,8 +16,8 @@ export function packTerms({ timeoutMs, failsOpen, mayWait }: Terms): Packed {
 
 /** Adds a call to the list, or returns false if it is no check of one key with nothing but a cost. */
 export function packCheck(list: Packed, number: number, { checks, requestId }: CheckCall): boolean {
-  const { key, tier, cost, explain, meters } = checks[0]!
-  if (checks.length > 1 || cost === undefined || explain || meters) return false
+  const { key, tier, cost, explain, meters, scope } = checks[0]!
+  if (checks.length > 1 || cost === undefined || explain || meters || scope) return false
   list.push(number, key, tier, cost, requestId)
   return true
 }

@@ -1,5 +1,5 @@
 // What the application's thread and the client's own thread send each other.
-import type { AcquireAllResponse, AcquireRequest, CheckAllResponse, CheckRequest, Decision, Organization, OrganizationUsage, ReleaseRequest } from './messages.js'
+import type { AcquireAllResponse, AcquireRequest, CheckAllResponse, CheckRequest, Organization, OrganizationUsage, ReleaseRequest } from './messages.js'
 import type { Failure } from './errors.js'
 
 /** How long a check or an acquisition may take, and what happens after that. */
@@ -17,8 +17,6 @@ export interface Calls {
   check: Terms & { checks: CheckRequest[]; requestId: string; answer: CheckAllResponse }
   /** The leases that are granted are renewed from then on, unless they are left to expire. */
   acquire: Terms & { runs: AcquireRequest[]; letExpire?: boolean; requestId: string; answer: AcquireAllResponse }
-  /** Looks for a remembered denial, and calls no node. */
-  recall: { check: CheckRequest; answer: { denial?: Decision } }
   attach: { leaseId: string; ttlMs: number; answer: object }
   /** Releases a lease. With `keep` its slot stays taken, for a worker in another process. `identity` is that of its key, if known. */
   giveUp: { release: ReleaseRequest; identity?: string; keep: boolean; timeoutMs: number; answer: object }

@@ -69,8 +69,6 @@ async function handleOther(c: Exclude<Call, { call: 'check' }>, number: number):
       const options = { deadline, requestId: c.requestId, mayWait: c.mayWait }
       return decider.acquire(c.runs, options, c.letExpire, c.failsOpen).finally(() => abortable.delete(number))
     }
-    case 'recall':
-      return decider.recallCheck(c.check)
     case 'ready': // its timeout is the caller's own deadline, so it is not extended
       return decider.resultOf(await call(nodes, 'CheckBatch', { checks: [] }, { deadline: new Deadline(lag, c.timeoutMs, c.timeoutMs) }))
     case 'usage':

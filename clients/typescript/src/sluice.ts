@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import { Decision, decisionOfRun, tightest } from './decision.js'
+import { claimCount } from './counted.js'
+import { decisionOfRun, tightest, type Decision } from './decision.js'
 import { AlreadyRunning, closed, errorOf, isUndecided, LimitReached, SluiceError, type Failure } from './errors.js'
 import { Lease, type Ending } from './lease.js'
 import { hasKeys, type AcquireRequest, type Meters, type ReleaseRequest } from './messages.js'
@@ -182,7 +183,7 @@ export class Sluice implements AsyncDisposable {
    *
    * @internal
    */
-  async countTentatively(key: string, options: Pick<RunOptions, 'tier' | 'ttlMs'>): Promise<Tentative> {
+  async countTentatively(key: string, options: Pick<RunOptions, 'tier' | 'scope' | 'ttlMs'>): Promise<Tentative> {
     const { timeoutMs } = this.terms
     const runs = runsOf(key, options, true, randomUUID)
     const { answer, failure, inPlaceOf } = await this.ask({ call: 'acquire', runs, letExpire: true, requestId: '', ...this.terms })
@@ -197,27 +198,26 @@ export class Sluice implements AsyncDisposable {
   }
 
   /**
-   * Returns the remembered denial of one request, if there is one. It calls no node. It throws if the request must not fail open.
-   *
-   * @internal
-   */
-  async recall(key: string, tier: string | undefined): Promise<Decision | undefined> {
-    const { answer, failure } = await this.ask({ call: 'recall', check: checksOf(key, { tier })[0]! })
-    if (failure?.failsClosed) throw errorOf(failure)
-    return answer?.denial && new Decision(answer.denial)
-  }
-
-  /**
    * `minMeters` has the smallest reservations that will do, by the index of the key.
    * @internal
    */
   async take(key: string, options: RunOptions, withoutSlot: boolean, minMeters?: (Meters | undefined)[]): Promise<Lease> {
     const runs = runsOf(key, options, withoutSlot, randomUUID)
     for (const [i, run] of runs.entries()) if (minMeters?.[i]) run.minMeters = minMeters[i]
-    const requestId = checkRequestId(options.requestId)
-    const runId = runs[0]!.runId
     const own = [undefined, ...(options.also ?? []).map(keyOf)].map(k => ({ keepsCost: typeof k?.cost === 'number', keepsMeters: !!k?.meters }))
     for (const [i, run] of runs.entries()) markEstimates(run, runs[0]!, own[i]!)
+    const count = claimCount(this, runs, i => own[i]!.keepsCost)
+    try {
+      return await this.start(runs, own, options)
+    } catch (error) {
+      if (count) count.isClaimed = false
+      throw error
+    }
+  }
+
+  private async start(runs: AcquireRequest[], own: Pick<Part, 'keepsCost' | 'keepsMeters'>[], options: RunOptions): Promise<Lease> {
+    const requestId = checkRequestId(options.requestId)
+    const runId = runs[0]!.runId
     options.signal?.throwIfAborted()
     const call = { call: 'acquire', runs, requestId, ...this.terms } as const
     const { answer, failure, inPlaceOf } = await this.ask(call, options.signal)

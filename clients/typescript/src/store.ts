@@ -1,15 +1,18 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { hash } from 'node:crypto'
 import type { Decision } from './decision.js'
-import { SluiceError, Undecided } from './errors.js'
-import { checkLimiter, identityOf } from './options.js'
+import { SluiceError } from './errors.js'
+import { checkLimiter, wrong } from './options.js'
 import type { Sluice, Tentative } from './sluice.js'
 import { storeKeyOf } from './storekey.js'
 
 export interface StoreOptions {
   /** The name of the limits in the policy, or limits such as `=5/15m`. Default: the policy's default, or the key's own tier. */
   tier?: string
-  /** Is put before each key, so that the store counts by itself. Default: the tier and a colon; without a tier, nothing. */
+  /**
+   * Names the store's count. Stores with the same prefix share their counts, also across processes. By default each store of a
+   * client has its own, which depends on the tier and on how many stores with that tier were created before it.
+   */
   prefix?: string
 }
 
@@ -34,13 +37,16 @@ interface Hit {
   takeBack?: () => Promise<void>
 }
 
+/** Leaves room for a hashed key and a slash in the 256 bytes of a key. */
+const maxPrefixBytes = 191
+
 const ownLimits = "limits that the policy's call_limits allows, as { tier: '=5/15m' }"
 const absentLimit =
   "a key's tier doesn't limit requests, but express-rate-limit shows its option limit in the headers: " +
   "exempt such keys with the option skip, or use Sluice's own middleware"
 const unseenLimit = "the option limit is a function, whose result a store cannot check: unless it returns the limit of the key's tier, clients see wrong numbers. If all keys have the same, give that number"
 
-/** The prefixes of each limiter's stores. Without them two stores could share a count, and nobody would be told. */
+/** The prefixes of each limiter's stores. */
 const prefixes = new WeakMap<Sluice, Set<string>>()
 
 /**
@@ -71,7 +77,10 @@ export class SluiceStore {
     checkLimiter(limiter)
     this.#limiter = limiter
     this.#tier = tier
-    this.prefix = prefix ?? (tier && tier !== '@organization' ? `${tier}:` : '')
+    const taken = prefixes.getOrInsert(limiter, new Set())
+    this.prefix = tier === '@organization' ? '' : (prefix ?? unusedPrefix(tier, taken)) // an organization has only one count
+    if (Buffer.byteLength(this.prefix) > maxPrefixBytes) throw wrong('prefix', `is too long: give one of up to ${maxPrefixBytes} bytes`)
+    if (tier !== '@organization') taken.add(this.prefix)
   }
 
   /** Is called by the middleware, with its options. */
@@ -80,10 +89,6 @@ export class SluiceStore {
     this.#limit = typeof limit === 'number' ? limit : undefined
     this.#windowMs = options.windowMs ?? this.#windowMs
     if (options.skipFailedRequests !== false || options.skipSuccessfulRequests !== false) this.#hits = new AsyncLocalStorage()
-    const known = prefixes.getOrInsert(this.#limiter, new Set())
-    const identity = identityOf({ key: this.prefix, tier: this.#tier })
-    if (known.has(identity)) this.#warn('two rate limiters share one count for each key: give each a store with a prefix of its own, as new SluiceStore(limiter, { prefix: "login:" })')
-    known.add(identity)
   }
 
   /** Returns what a key has used, and counts nothing. Returns undefined if the client fails open and nobody decided. */
@@ -120,37 +125,20 @@ export class SluiceStore {
 
   /** Only warns: nodes forget a count for their operators alone. */
   resetKey(_key?: unknown): void {
-    this.#warn(`resetKey does nothing, as only operators may reset a count: run sluice reset --key '${this.prefix}KEY', or use skipSuccessfulRequests to count only failures`)
+    this.#warn(`resetKey does nothing, as only operators may reset a count: run sluice reset --key '${this.#nameOf('KEY')}', or use skipSuccessfulRequests to count only failures`)
   }
 
-  /** Calls `ask` with the name that a key counts under. The policy knows keys without a prefix, so it is asked about that first. */
+  /** Calls `ask` with the name that a key counts under. */
   async #decide(key: string, ask: (name: string) => Promise<Tentative>): Promise<Tentative> {
     await this.#refunds.get(key)
-    if (this.prefix === '') return ask(key)
-    const fits = Buffer.byteLength(this.prefix + key) <= 256
-    const name = this.prefix + (fits ? key : hash('sha256', key))
-    const final = await this.#screen(key, name)
-    if (final) return { decision: final }
-    const answer = await ask(name)
-    if (answer.decision.reason !== 'key_unknown') return answer
-    this.#warn(`the policy has require_known_keys, so this store shares each key's count with others: list '${this.prefix}KEY' there too`)
-    return ask(key)
+    return ask(this.#nameOf(key))
   }
 
-  /**
-   * Returns a decision if the key without its prefix settles the matter: the policy bars it, or nobody decided. In the second
-   * case a remembered denial of `name` still applies.
-   */
-  async #screen(key: string, name: string): Promise<Decision | undefined> {
-    try {
-      const { decision } = await this.#check(key, 0)
-      if (decision.decided) return isBarred(decision) ? decision : undefined
-      return (await this.#limiter.recall(name, this.#tier)) ?? decision
-    } catch (error) {
-      const denial = error instanceof Undecided && (await this.#limiter.recall(name, this.#tier))
-      if (!denial) throw error
-      return denial
-    }
+  /** The prefix is the key's scope on the nodes, so they still apply the key's status and, unless the store has one, its tier. */
+  #nameOf(key: string): string {
+    if (this.prefix === '') return key
+    const name = `${key}/${this.prefix}`
+    return Buffer.byteLength(name) <= 256 ? name : `${hash('sha256', key)}/${this.prefix}`
   }
 
   /** Counts a request, and warns if the middleware's options are not those of the tier. */
@@ -168,18 +156,19 @@ export class SluiceStore {
   /** Takes a call of its own, as usual decisions have no periods. If that fails, the next request tries again. */
   async #comparePeriod(name: string, limit: number): Promise<void> {
     this.#isPeriodCompared = true
-    const d = await this.#limiter.check(name, { tier: this.#tier, cost: 0, explain: true }).catch(() => undefined)
+    const d = await this.#limiter.check(name, { tier: this.#tier, scope: this.prefix, cost: 0, explain: true }).catch(() => undefined)
     this.#isPeriodCompared = d?.decided ?? false
     const periods = d?.windows.filter(w => w.limit === limit).map(w => w.perMs) ?? []
     if (periods.length > 0 && !periods.includes(this.#windowMs)) this.#warnOfOption('windowMs', this.#windowMs, periods[0]!)
   }
 
   async #check(name: string, cost: number): Promise<Tentative> {
-    return { decision: await this.#limiter.check(name, { tier: this.#tier, cost, explain: this.#limit === undefined }).catch(this.#nameTier) }
+    return { decision: await this.#limiter.check(name, { tier: this.#tier, scope: this.prefix, cost, explain: this.#limit === undefined }).catch(this.#nameTier) }
   }
 
   #reserve(name: string): Promise<Tentative> {
-    return this.#limiter.countTentatively(name, { tier: this.#tier, ttlMs: Math.min(Math.max(Math.ceil(this.#windowMs), 1000), 600_000) }).catch(this.#nameTier)
+    const ttlMs = Math.min(Math.max(Math.ceil(this.#windowMs), 1000), 600_000)
+    return this.#limiter.countTentatively(name, { tier: this.#tier, scope: this.prefix, ttlMs }).catch(this.#nameTier)
   }
 
   /** Throws the error again, with the store's tier if it is about that: nodes repeat nothing of a call. */
@@ -216,6 +205,14 @@ export class SluiceStore {
     if (!this.#warned.has(cause)) this.#limiter.log.warn(`sluice: SluiceStore with the prefix '${this.prefix}': ${problem}`)
     this.#warned.add(cause)
   }
+}
+
+/** Returns the default prefix of a store. The first store without a tier has none, so it uses each key's own count. */
+function unusedPrefix(tier: string | undefined, taken: Set<string>): string {
+  const first = tier ? `${Buffer.byteLength(tier) <= 64 ? tier : hash('sha256', tier)}:` : ''
+  let prefix = first
+  for (let n = 2; taken.has(prefix); n++) prefix = `${first}${n}`
+  return prefix
 }
 
 /** Reports whether the policy refuses the key whatever it has used, or has not verified it yet. */

@@ -97,7 +97,6 @@ test("rejections don't free a denied key of a store with a prefix", async t => {
   store.init({ limit: 10, windowMs: 1000, skipFailedRequests: false, skipSuccessfulRequests: false })
   const first = store.increment('flood')
   await rig.clock.run()
-  await rig.respond(allowed)
   await rig.respond(denied(100))
   await rig.respond(denied(100)) // the store compares its period with the tier's
   await first

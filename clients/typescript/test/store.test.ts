@@ -63,15 +63,25 @@ test('each store counts by itself, and alike in all processes', async t => {
   assert.deepEqual(warnings, [])
 })
 
-test('stores that share a count warn', () => {
-  for (const options of [{}, { tier: 'login' }, { prefix: 'mine:' }]) {
-    const warnings: string[] = []
-    const limiter = new FakeSluice({ log: logTo(warnings) })
-    rateLimit({ store: new SluiceStore(limiter, options) })
-    assert.equal(warnings.length, 0)
-    rateLimit({ store: new SluiceStore(limiter, options) })
-    assert.match(warnings.join(), /share one count.*prefix of its own/)
+test('stores share a count only if they name the same prefix', async t => {
+  const { limiter, warnings } = await start(t)
+  for (const [options, limit, second] of [[{}, 10, 9], [{ tier: 'login' }, 2, 1], [{ prefix: 'mine:' }, 10, 8]] as const) {
+    const answers = []
+    for (const store of [new SluiceStore(limiter, options), new SluiceStore(limiter, options)]) answers.push(await (await serve(t, { limit, store })).answers([200]))
+    assert.deepEqual(answers, [`200/${limit - 1}`, `200/${second}`])
   }
+  assert.deepEqual(warnings, [])
+})
+
+test("a store with a prefix has the key's tier, unless it names one", async t => {
+  const { limiter } = await start(t)
+  for (const skipFailedRequests of [false, true]) {
+    const keys = await serve(t, { limit: 2, skipFailedRequests, store: new SluiceStore(limiter, { prefix: `${skipFailedRequests}:` }) })
+    assert.equal(await keys.answers([200, 200, 200], 'listed'), '200/1 200/0 429/0')
+    const own = await serve(t, { limit: 10, skipFailedRequests, store: new SluiceStore(limiter, { tier: 'api' }) })
+    assert.equal(await own.answers([200, 200, 200], 'listed'), '200/9 200/8 200/7')
+  }
+  assert.equal((await limiter.check('listed', { cost: 0 })).remaining, 2)
 })
 
 test('a suspended key is refused with any prefix, and waits for a window', async t => {
@@ -85,12 +95,12 @@ test('a suspended key is refused with any prefix, and waits for a window', async
   }
 })
 
-test('if the policy requires known keys, a store counts without its prefix and warns', async t => {
+test('if the policy requires known keys, a store still counts by itself', async t => {
   const { limiter, warnings } = await start(t, 'require_known_keys: true\n')
   const { answers } = await serve(t, { limit: 2, store: new SluiceStore(limiter, { tier: 'login' }) })
   assert.equal(await answers([200], 'unknown'), '429/0')
   assert.equal(await answers([200, 200, 200], 'listed'), '200/1 200/0 429/0')
-  assert.match(warnings.join('\n'), /^.*require_known_keys.*list 'login:KEY'.*$/)
+  assert.deepEqual([(await limiter.check('listed', { cost: 0 })).remaining, warnings], [2, []])
 })
 
 test('limit may be a function', async t => {
@@ -105,7 +115,7 @@ test('behind a function below the tier, Retry-After lasts until all that is coun
   const store = new SluiceStore(limiter, { tier: '=3/1h' })
   const { ask } = await serve(t, { limit: () => 1, store })
   await ask()
-  await until('the first hit is older than the others', async () => (await limiter.check('=3/1h:a', { tier: '=3/1h', cost: 0 })).resetMs < 3_599_990)
+  await until('the first hit is older than the others', async () => (await limiter.check('a/=3/1h:', { tier: '=3/1h', cost: 0 })).resetMs < 3_599_990)
   t.mock.method(Date, 'now', () => 0)
   for (const refuses of ['the function', 'the function', 'the tier']) {
     assert.equal((await store.increment('a')).resetTime.getTime(), 3_600_000, refuses)
@@ -173,6 +183,7 @@ test('an error about the tier names it', async t => {
 test('an address in place of a client fails at the start', async () => {
   const [limiter, remedy] = ['127.0.0.1:1' as never, /limiter: is no client.*new Sluice/]
   assert.throws(() => new SluiceStore(limiter), remedy)
+  assert.throws(() => new SluiceStore(new FakeSluice(), { prefix: 'p'.repeat(192) }), /prefix: is too long/)
   assert.throws(() => middleware(limiter, { key: () => 'a' }), remedy)
   await assert.rejects(async () => fastify().register(plugin, { limiter, key: () => 'a' }).ready(), remedy)
 })
@@ -216,7 +227,7 @@ test('getKey counts nothing, and what a store cannot do brings a warning without
   }
   await limit.resetKey('secret')
   await store.decrement('secret')
-  assert.match(warnings.join('\n'), /^.*sluice reset --key 'login:KEY'.*\n.*use skipFailedRequests.*$/)
+  assert.match(warnings.join('\n'), /^.*sluice reset --key 'KEY\/login:'.*\n.*use skipFailedRequests.*$/)
   assert.doesNotMatch(warnings.join(), /secret/)
 })
 
@@ -266,7 +277,7 @@ test('the names that a store counts under', async () => {
   const limiter = new FakeSluice({ limit: 10, log: logTo([]) })
   const store = new SluiceStore(limiter, { prefix: 'p:' })
   const long = 'k'.repeat(256)
-  for (const [key, name] of [['ü', 'p:ü'], [4711, 'p:4711'], [12n, 'p:12'], [long, `p:${sha256(long)}`]] as const) {
+  for (const [key, name] of [['ü', 'ü/p:'], [4711, '4711/p:'], [12n, '12/p:'], [long, `${sha256(long)}/p:`]] as const) {
     await store.increment(key)
     assert.equal((await limiter.check(name, { cost: 0 })).remaining, 9, name)
   }

@@ -173,7 +173,6 @@ interface Call {
   call: string
   timeoutMs: number
   requestId: string
-  check: object
   checks: object[]
   runs: object[]
   letExpire?: boolean
@@ -198,8 +197,7 @@ export class Rig {
     const lag = make<{ during(work: () => Promise<object>): Promise<object> }>('lag', 'LagMonitor')
     const parts = [nodes, make('leases', 'Leases', nodes, lag, () => {}), make('queues', 'KeyQueues', lag), make('denials', 'Denials')]
     const decider = make<Record<string, (requests: object, ...options: unknown[]) => Promise<object>>>('decider', 'Decider', ...parts)
-    const ask = ({ call, check, checks, runs, timeoutMs, requestId, letExpire, failsOpen, mayWait }: Call, signal?: AbortSignal) => {
-      if (call === 'recall') return decider['recallCheck']!(check)
+    const ask = ({ call, checks, runs, timeoutMs, requestId, letExpire, failsOpen, mayWait }: Call, signal?: AbortSignal) => {
       const deadline = make<{ abort(): void }>('deadline', 'Deadline', lag, timeoutMs)
       signal?.addEventListener('abort', () => deadline.abort())
       return lag.during(() => decider[call]!(checks ?? runs, { deadline, requestId, mayWait, failsClosed: call === 'check' && !failsOpen }, letExpire, failsOpen))
