@@ -39,7 +39,7 @@ func (c advisor) lockoutMistakes() []Mistake {
 	if name == "" {
 		return nil
 	}
-	all := c.unverifiedMeters("on_denial", name)
+	all := c.unverifiedMeters("on_denial", []string{name})
 	for _, t := range c.Policy.Tiers() {
 		if m := t.Meter(name); m != nil && m.Limit() < c.OnDenial.Units {
 			all = append(all, Mistake{"on_denial takes more units than its meter has. The number is not a duration: write 1, " +

@@ -78,18 +78,6 @@ func (c validator) addedMeterProblems(at string, r *route.Rule) []problem {
 	return nil
 }
 
-// meterMistakes warns about each meter of r that the gateway's policy lacks but the nodes may have.
-// If the nodes can't have the meter either, [Config.Unusable] reports the route instead.
-func (c advisor) meterMistakes(r *route.Rule) (all []Mistake) {
-	for _, name := range r.MeterNames() {
-		if _, ok := c.Policy.Meter(name); !ok && validator(c).mayHaveOtherMeters() {
-			all = append(all, Mistake{"a route uses a meter that this policy does not define. If the nodes' policy does not define it either, " +
-				"the route's requests get 500. Add the meter to a tier, and set the policy field to the nodes' policy file", []any{"pattern", r.Pattern, "meter", name}})
-		}
-	}
-	return all
-}
-
 // modelPaths are the usual paths at which a POST uses tokens.
 var modelPaths = []string{"/v1/chat/completions", "/v1/completions", "/v1/responses", "/v1/embeddings", "/v1/messages"}
 

@@ -39,7 +39,7 @@ func (c advisor) mistakes() (all []Mistake) {
 			warn("tiers does not restrict a route, because the gateway doesn't know the tier of any key: set policy to the nodes' policy file",
 				"pattern", r.Pattern)
 		}
-		all = append(all, c.meterMistakes(&r)...)
+		all = append(all, c.unverifiedMeters("a route", r.MeterNames(), "pattern", r.Pattern)...)
 		all = append(all, audience.costMistakes(&r)...)
 	}
 	switch {

@@ -149,7 +149,7 @@ func (c advisor) modelMistakes() (all []Mistake) {
 		all = append(all, Mistake{Text: "models has no effect, because it applies only to routes with usage: add usage to the routes of your models"})
 	}
 	for _, m := range c.Models {
-		all = append(all, c.unverifiedMeters("a model", m.Meters.Names()...)...)
+		all = append(all, c.unverifiedMeters("a model", m.Meters.Names())...)
 	}
 	i := slices.IndexFunc(c.Models, func(m Model) bool { return m.Name == "*" })
 	if i < 0 {

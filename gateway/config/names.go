@@ -52,12 +52,16 @@ func (c validator) mayHaveOtherMeters() bool {
 }
 
 // unverifiedMeters returns a mistake for each of the meters that unknownMeter has let pass although the
-// policy lacks it. user is the setting that names them.
-func (c advisor) unverifiedMeters(user string, names ...string) (all []Mistake) {
+// policy lacks it. user is the setting that names them, and details say which one, as in [Mistake].
+func (c advisor) unverifiedMeters(user string, names []string, details ...any) (all []Mistake) {
+	fix := "Check its spelling, or add it to a tier"
+	if c.Policy.BuiltIn() {
+		fix = "Add the meter to a tier, and " + needsPolicy
+	}
 	for _, name := range names {
-		if _, ok := c.Policy.Meter(name); !ok {
+		if _, ok := c.Policy.Meter(name); !ok && validator(c).mayHaveOtherMeters() {
 			all = append(all, Mistake{user + " uses a meter that this policy does not define. If the nodes don't know it either, " +
-				"requests get 500. Add the meter to a tier, and " + needsPolicy, []any{"meter", name}})
+				"requests get 500. " + fix, slices.Concat(details, []any{"meter", name})})
 		}
 	}
 	return all
