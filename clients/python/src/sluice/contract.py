@@ -190,7 +190,8 @@ def bearer(*prefixes: str) -> Callable[[HasHeaders], str]:
 
     With prefixes, such as "sk_live_", only what begins with one of them is a key. A request without a key, or with two
     different ones, has the key "": it is answered with 401. A key has up to 256 visible ASCII characters other than
-    commas, and doesn't begin with "ip:". Without prefixes, a token that is too long for that, such as a user's JWT, is ignored.
+    commas, and doesn't begin with "ip:". Without prefixes, a token that is too long for that, such as a user's JWT,
+    is ignored.
     """
 
     def key_of(request: HasHeaders) -> str:
