@@ -33,7 +33,7 @@ func TestPreflightsCostACustomerNothing(t *testing.T) {
 			r.wantPreflight(t, 200, "/", header{"X-Customer-Id", pro})
 			r.wantPreflight(t, 200, "/public")
 			r.wantUsed(t, pro, "requests", 0)
-			r.wantStatus(t, 200, "/public", "").wantPassed(t, 5, 2)
+			r.wantStatus(t, 200, "/public", "").wantPassed(t, 5, 4)
 
 			for range 5 {
 				r.wantPreflight(t, 200, "/?api_key="+pro)
