@@ -401,7 +401,7 @@ var stories = []story{
 		send{want: passes{limit: 4, left: 3, reset: monthEnd}},
 		send{want: passes{limit: 4, left: 2, reset: monthEnd}},
 		send{want: passes{limit: 4, left: 1, reset: monthEnd}},
-		send{want: passesAtAnyReset{limit: 4, left: 0}},
+		send{want: passesAtAnyReset{}}, // no numbers, because the default tier's long wait isn't the customer's
 		send{want: denied{why: unverifiedKey, retryAfter: 1}},
 		counts{},
 		outage(nil),
