@@ -227,8 +227,8 @@ func (c *combinations) check() {
 	if way.only429 && c.termsOf(r).refused == 0 {
 		c.report(r, fits, &want)
 	}
-	if way.headers && c.termsOf(r).windows == nil { // the client of an unknown key sees what a new key has
-		want.limit, want.remaining = 5, 5
+	if way.headers && c.termsOf(r).refused != 0 { // the client of a rejected key gets no numbers
+		want.limit, want.remaining = 0, 0
 	}
 	if way.only429 && want.status != 200 {
 		want.status = 429
