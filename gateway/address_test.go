@@ -7,6 +7,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -79,12 +80,12 @@ func TestAnonymousWithoutConfiguration(t *testing.T) {
 }
 
 func TestNodeThatCannotCountAddresses(t *testing.T) {
-	for name, node := range map[string]*policy.Policy{
-		"all keys must be known": testPolicy(t, "require_known_keys: true\n"),
-		"no such tier":           policy.Default(),
+	for name, s := range map[string]setup{
+		"all keys must be known": {limiter: func(c *client.Client) gateway.Limiter { return addressRejectingLimiter{c} }},
+		"no such tier":           {node: policy.Default()},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
-			r := newRig(t, setup{node: node})
+			r := newRig(t, s)
 			for want := int64(4); want >= 0; want-- {
 				res := r.request(t, "GET", "/public", "", nil)
 				res.wantHeaders(t)

@@ -12,7 +12,7 @@ import (
 )
 
 // An addressCounter limits requests by client address within this process. The gateway uses one if the node cannot
-// count addresses, because its policy lacks their tier or requires every key to be listed. Another one limits
+// count addresses, because its policy has no tier for them. Another one limits
 // preflights. Without them such requests would be refused, or pass without a limit. A counter is exact for this gateway,
 // but does not see the requests to other gateways.
 type addressCounter struct {
@@ -73,15 +73,16 @@ func (c *addressCounter) using(tier *limiter.Tier) *addressCounter {
 // usually a result of addressKeyOf, and now a recent result of time.Now. A denied request is not counted. check is safe for
 // concurrent use.
 func (c *addressCounter) check(key string, now time.Time) client.Decision {
-	return c.decide(key, 1, now)
+	return c.take(key, 1, now)
 }
 
 // peek is check, but counts nothing.
 func (c *addressCounter) peek(key string, now time.Time) client.Decision {
-	return c.decide(key, 0, now)
+	return c.take(key, 0, now)
 }
 
-func (c *addressCounter) decide(key string, cost limiter.Cost, now time.Time) client.Decision {
+// take is check for a request with any cost.
+func (c *addressCounter) take(key string, cost limiter.Cost, now time.Time) client.Decision {
 	d := c.checkIn(c.table, key, cost, now)
 	if d.Reason == limiter.ReasonTableFull {
 		d = c.checkIn(c.shared, strconv.FormatUint(maphash.String(c.seed, key)%sharedCounts, 10), cost, now)

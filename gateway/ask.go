@@ -89,7 +89,7 @@ func (q *inquiry) count(req admit.Request) (verdict admit.Verdict) {
 	}
 	if q.caller.countedHere || q.nodesCannotCount(verdict.Reason, verdict.Err) {
 		q.caller.countedHere = true
-		verdict = admit.Local(&req, q.in.rules.addresses.check(req.Key, time.Now()))
+		verdict = admit.Local(&req, q.in.rules.addresses.take(req.Key, limiter.Cost(max(req.Cost, 1)), time.Now()))
 	}
 	return verdict
 }
@@ -191,7 +191,7 @@ func quotaOf(tier *limiter.Tier) string {
 	return tier.Quota().String()
 }
 
-var errItemsRejected = errors.New("the nodes reject the keys of a route's also as unknown: give them the gateway's policy, with any_key in the tiers of also and anonymous")
+var errItemsRejected = errors.New("the nodes reject the keys of a route's also as unknown: give them the gateway's policy, with any_key in the tiers of also")
 
 // askNodes returns the nodes' verdict about req, and puts its ticket on the bill.
 func (q *inquiry) askNodes(req admit.Request) admit.Verdict {
@@ -205,7 +205,7 @@ func (q *inquiry) askNodes(req admit.Request) admit.Verdict {
 		verdict, ticket = admit.Admit(ctx, nodes, req)
 	}
 	// If the nodes rule out a key that the gateway has made, the client must not be told that its own is invalid.
-	if verdict.Reason == client.KeyUnknown && len(q.limits.Items) > 0 && (q.caller.Anonymous || q.culprit(&verdict) != nil) {
+	if verdict.Reason == client.KeyUnknown && q.culprit(&verdict) != nil {
 		verdict.Err = errItemsRejected
 	}
 	q.bill.open(&verdict, ticket)

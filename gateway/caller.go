@@ -66,7 +66,7 @@ func (r *rules) callerOf(in *request) caller {
 func (c *caller) restrictUnknownKey(r *rules, rule *route.Rule) {
 	switch {
 	case c.Anonymous || c.Status != policy.Active || c.IsCustomer():
-	case c.IsUnverified() && (r.UpstreamKey != "" || rule.Public && !r.nodesCountAddresses):
+	case c.IsUnverified() && (r.UpstreamKey != "" || rule.Public && r.anonymous.OnlyLocal):
 		c.endFallback() // it may be a customer's, so it is told to retry
 	case rule.Public && r.hasCustomers:
 		c.Visitor = true

@@ -33,3 +33,10 @@ func (h halvingLimiter) Check(ctx context.Context, req client.CheckRequest) (cli
 	d.Limit, d.Remaining, d.Exactness = d.Limit/2, d.Remaining/2, client.Degraded
 	return d, err
 }
+
+// An addressRejectingLimiter decides as a node of 0.6.0 does if its policy requires known keys.
+type addressRejectingLimiter struct{ gateway.Limiter }
+
+func (addressRejectingLimiter) Check(context.Context, client.CheckRequest) (client.Decision, error) {
+	return client.Decision{Reason: client.KeyUnknown, Exactness: client.Exact}, nil
+}

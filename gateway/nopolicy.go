@@ -35,17 +35,14 @@ func (q *inquiry) askForStatus(req *admit.Request) admit.Verdict {
 	return admit.Local(req, client.Decision{Allowed: true})
 }
 
-// nodesCannotCount reports whether the caller is an address that the nodes are unable to count, because
-// their policy requires all keys to be listed or lacks the tier of addresses. reason and err are their
-// response. It warns unless the gateway's policy expects that. A request with items is never counted
-// locally, because that would skip their limits.
+// nodesCannotCount reports whether the caller is an address that the nodes are unable to count, and warns
+// if so. reason and err are their response. Their policy may lack a tier for addresses, and nodes of 0.6.0
+// reject addresses if they require known keys. With items, an error may be about one of those instead.
 func (q *inquiry) nodesCannotCount(reason client.Reason, err error) bool {
-	if !q.caller.Anonymous || len(q.limits.Items) > 0 || !rejectsAddress(reason, err) {
+	if !q.caller.Anonymous || len(q.limits.Items) > 0 && err != nil || !rejectsAddress(reason, err) {
 		return false
 	}
-	if expected := err == nil && q.in.rules.Policy.RequireKnownKeys(); !expected {
-		q.in.warnOfLocalCount(q.caller.TierName, reason, err)
-	}
+	q.in.warnOfLocalCount(q.caller.TierName, reason, err)
 	return true
 }
 

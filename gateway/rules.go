@@ -22,10 +22,9 @@ type rules struct {
 	usageReads *addressCounter // counts reads of usage by key; nil: no route shows usage
 	wrongKeys  *addressCounter // counts wrong keys if the nodes can't: see wrongkey.go
 
-	keyHeaders          string // that may have a key, as a list for Vary
-	defaultHost         route.Host
-	hasCustomers        bool
-	nodesCountAddresses bool
+	keyHeaders   string // that may have a key, as a list for Vary
+	defaultHost  route.Host
+	hasCustomers bool
 }
 
 // newRules returns the rules for cfg, or an error with the problems of cfg. It does not put them in force. old are the present
@@ -51,7 +50,7 @@ func newRules(cfg config.Config, old *rules) (*rules, error) {
 	if r.wrongKeys, err = old.wrongKeys.withTier(rateLimits); err != nil {
 		return nil, err
 	}
-	r.keyHeaders, r.hasCustomers, r.nodesCountAddresses = cfg.KeyFrom.Vary(), cfg.Policy.HasCustomers(), cfg.NodesCountAddresses()
+	r.keyHeaders, r.hasCustomers = cfg.KeyFrom.Vary(), cfg.Policy.HasCustomers()
 	if r.usageReads, err = newUsageReads(cfg.Routes, old.usageReads); err != nil {
 		return nil, err
 	}

@@ -208,3 +208,28 @@ func TestVisitorsWhoseAddressTheNodesCannotCount(t *testing.T) {
 		r.wantStatus(t, 200, "/public", pro)
 	})
 }
+
+func TestRequestWithoutAKeyPaysItsRoutesPriceWhereKeysMustBeKnown(t *testing.T) {
+	const policy = "tiers: {free: {windows: [{limit: 10}], meters: {calls: [{limit: 2, per: calendar_month}]}}}\n" +
+		"default_tier: free\nrequire_known_keys: true"
+	for _, tier := range []string{"", "anonymous: {tier: free}"} {
+		runInBubble(t, tier, func(t *testing.T) {
+			r := newRig(t, files(t, policy, "routes: [{pattern: /, meters: {calls: 1}}, {pattern: /rates, public: true, cost: 3}]\n"+tier))
+			r.wantStatus(t, 200, "/rates", "")
+			r.wantStatus(t, 200, "/rates", "")
+			r.wantStatus(t, 429, "/rates", "")
+			if left := r.wantStatus(t, 401, "/", "").number(t, contract.HeaderRemaining); left != 3 {
+				t.Errorf("%d requests are left, want 3", left)
+			}
+		})
+	}
+}
+
+func TestRequestWithoutAKeyPaysItsCostWithoutATier(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, files(t, "tiers: {a: {windows: [{limit: 1}]}, b: {}}\nrequire_known_keys: true", "routes: [{pattern: /, public: true, cost: 25}]"))
+		r.wantStatus(t, 200, "/", "").wantPassed(t, 60, 35)
+		r.wantStatus(t, 200, "/", "")
+		r.wantStatus(t, 429, "/", "")
+	})
+}

@@ -54,7 +54,7 @@ func rateLimitsOf(tier *limiter.Tier) (*limiter.Tier, error) {
 // nodes should have made it and haven't.
 func (r *rules) countWrongKey(ctx context.Context, nodes Limiter, address string) client.Decision {
 	counter, tier := r.wrongKeys, r.anonymous.Local
-	onNodes := r.nodesCountAddresses && !r.Policy.BuiltIn() // without the policy, any tier may have a quota
+	onNodes := !r.anonymous.OnlyLocal && !r.Policy.BuiltIn() // without the policy, any tier may have a quota
 	if entry := route.AddressEntry(r.Policy, address, tier); entry.Known {
 		if limits, err := rateLimitsOf(entry.Tier); err == nil {
 			counter, tier = counter.using(limits), entry.Tier

@@ -117,9 +117,9 @@ func (c validator) alsoProblems(at string, r *route.Rule) (found []problem) {
 		for j, name := range a.Tiers {
 			found = append(found, c.unknownTier(yamlfile.Index(at+".tiers", j), name)...)
 		}
-		if err == nil && r.Public && a.AppliesTo(anonymous.Local) && !c.NodesCountAddresses() {
+		if err == nil && r.Public && a.AppliesTo(anonymous.Local) && anonymous.OnlyLocal {
 			found = append(found, problem{Field: at, Text: "this limit can't apply to requests without a key, " +
-				"because the nodes don't count their addresses: set anonymous.tier to a tier that has any_key: true"})
+				"because the policy has no tier for their addresses: set anonymous.tier, or default_tier in the policy"})
 		}
 	}
 	return found

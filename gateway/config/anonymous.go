@@ -5,7 +5,6 @@ import (
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/keyname"
 )
 
 // lastResortLimits are those of an address if the gateway knows no tier for it.
@@ -53,11 +52,4 @@ type Anonymous struct {
 	// Tier that an address counts under, or limits such as "=60/1m". The node must have or allow it too.
 	// Empty: the default tier.
 	Tier string
-}
-
-// NodesCountAddresses reports whether nodes with the gateway's policy accept a client's address as a key.
-func (c *Config) NodesCountAddresses() bool {
-	anonymous, _ := c.AnonymousTier()
-	r, _ := c.Policy.Resolve(keyname.AddressPrefix, anonymous.Named)
-	return !anonymous.OnlyLocal && (r.Status == policy.Active || r.LookUp) // nodes skip the lookup of a gateway's addresses
 }

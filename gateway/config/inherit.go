@@ -82,16 +82,15 @@ func copyAlso(to, from *route.Rule) bool {
 func (d routeDecoder) inherit(routes []writtenRoute, i int, covering []int) route.Rule {
 	child, r := &routes[i], routes[i].Rule
 	source := func(field string) *writtenRoute {
-		j := slices.IndexFunc(covering, func(j int) bool { return routes[j].names(field) })
-		if j < 0 || child.names(field) {
-			return nil
+		if j := slices.IndexFunc(covering, func(j int) bool { return routes[j].names(field) }); j >= 0 {
+			return &routes[covering[j]]
 		}
-		return &routes[covering[j]]
+		return new(writtenRoute)
 	}
 	for _, f := range heritableFields {
 		parent := source(f.name)
-		// The tiers of "/" close the paths that have no route of their own.
-		if parent == nil || !f.appliesTo(&r) || f.name == "tiers" && pathmatch.MatchesAll(parent.Pattern) || !f.copy(&r, &parent.Rule) {
+		closesOtherPaths := f.name == "tiers" && pathmatch.MatchesAll(parent.Pattern)
+		if child.names(f.name) || closesOtherPaths || !f.appliesTo(&r) || !f.copy(&r, &parent.Rule) {
 			continue
 		}
 		if r.Inherited == nil {
@@ -99,8 +98,9 @@ func (d routeDecoder) inherit(routes []writtenRoute, i int, covering []int) rout
 		}
 		r.Inherited[f.name] = parent.Pattern
 	}
+	r.Dropped = dropped(&r, source("meters").Meters, source("also").Also)
 	// Either guess could be expensive: free tokens, or tokens charged for a call that uses no model.
-	if parent := source("usage"); parent != nil && parent.Usage != "" && isCounted(&r) {
+	if parent := source("usage"); parent.Usage != "" && !child.names("usage") && isCounted(&r) {
 		d.Report(child.fields.Field, "the route %q covers this one and counts tokens, so say whether this route does too: "+
 			"add usage: %s, or usage: none. A gateway that still runs 0.6.0 takes none for a meter's name. If it reads this file too, "+
 			"move usage from %[1]q to a route for each of the model's paths instead", parent.Pattern, parent.Usage)
@@ -109,6 +109,21 @@ func (d routeDecoder) inherit(routes []writtenRoute, i int, covering []int) rout
 		d.Report(child.fields.Get("cost"), "can be 0 only on a route with meters or usage: to count nothing, write unlimited: true instead")
 	}
 	return r
+}
+
+// dropped returns the names of the meters, and the tiers of the entries, that r doesn't count in.
+func dropped(r *route.Rule, meters map[string]uint32, entries []route.Also) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(meters)) {
+		if isCounted(r) && !slices.Contains(r.MeterNames(), name) {
+			names = append(names, name)
+		}
+	}
+	for _, entry := range entries {
+		if isCounted(r) && !slices.ContainsFunc(r.Also, func(a route.Also) bool { return a.Tier == entry.Tier }) {
+			names = append(names, entry.Tier)
+		}
+	}
+	return names
 }
 
 // unlistedPathProblems returns a problem if the file sells tokens, but leaves some paths without a route.

@@ -16,7 +16,7 @@ func lastRoute(t *testing.T, routes string) route.Rule {
 		t.Fatal(err)
 	}
 	r := c.Routes[len(c.Routes)-1]
-	r.Inherited = nil
+	r.Inherited, r.Dropped = nil, nil
 	return r
 }
 

@@ -35,6 +35,7 @@ func TestSampleIsTheDefault(t *testing.T) {
 		t.Error("the sample's policy is not the built-in one")
 	}
 	got.Routes, got.Policy, want.Policy = nil, nil, nil
+	want.KeyPrefixes = nil // the sample names a policy
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the sample is %+v, the default %+v", got, want)
 	}

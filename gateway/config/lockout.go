@@ -46,9 +46,5 @@ func (c advisor) lockoutMistakes() []Mistake {
 				"and set the length of the lock as the meter's per", []any{"meter", name, "tier", t.Name()}})
 		}
 	}
-	if anonymous, _ := c.AnonymousTier(); c.Anonymous.Tier != "" && anonymous.Local.Meter(name) != nil && !c.NodesCountAddresses() {
-		all = append(all, Mistake{"requests without a key are never locked out, because the nodes reject their addresses as unknown keys: " +
-			"add any_key: true to the tier", []any{"tier", anonymous.Named}})
-	}
 	return all
 }

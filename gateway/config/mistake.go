@@ -41,6 +41,7 @@ func (c advisor) mistakes() (all []Mistake) {
 		}
 		all = append(all, c.unverifiedMeters("a route", r.MeterNames(), "pattern", r.Pattern)...)
 		all = append(all, audience.costMistakes(&r)...)
+		all = append(all, audience.publicMistakes(&r)...)
 	}
 	switch {
 	case c.UpstreamKey == "" || len(c.UpstreamKey) >= apikey.LongSecret:

@@ -38,7 +38,7 @@ func (c *Config) PreflightLimits() (*limiter.Tier, error) {
 // callersTiers returns the tiers of all plans, listed keys and organizations, and that of addresses.
 func (c *Config) callersTiers() []*limiter.Tier {
 	a := newAudience(c)
-	tiers := append(a.plans, a.address)
+	tiers := append(slices.Clone(a.plans), a.address)
 	for _, who := range a.custom {
 		tiers = append(tiers, who.own)
 	}

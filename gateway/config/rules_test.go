@@ -64,7 +64,7 @@ func TestProblemsOfRulesHaveTheirLineAndFix(t *testing.T) {
 
 		also(strings.Repeat("{tier: item, by: []}, ", 7)):                                                           "at most 6 entries",
 		"routes: [{pattern: /, unlimited: true, also: [{tier: item, by: []}]}]":                                     "remove unlimited or also",
-		"routes: [{pattern: /, public: true, also: [{tier: item, by: []}]}]":                                        "set anonymous.tier to a tier that has any_key",
+		"routes: [{pattern: /, public: true, also: [{tier: item, by: []}]}]":                                        "set anonymous.tier, or default_tier",
 		"on_denial: {calls: 1}\nroutes: [{pattern: /, meters: {calls: 1}}]":                                         "a meter of its own",
 		model + "{tokens: tokens}}}\nroutes: [{pattern: /, api: openai, usage: tokens}]":                            "already counts the meter tokens",
 		"routes: [{pattern: /, meters: {a: 1, b: 1, c: 1, d: 1, e: 1, f: 1, g: 1, h: 1}}]\non_denial: {lockout: 1}": "remove 1",
@@ -84,7 +84,6 @@ func TestMistakesOfRules(t *testing.T) {
 		"charge: {meters: [calls], statuses: [200]}" + calls:               "add 202",
 		"on_denial: {lockout: 30}":                                         "not a duration",
 		"key_from: [{trusted_header: X-Id}]\ntrusted_proxies: [0.0.0.0/0]": "list only your proxies",
-		"on_denial: {lockout: 1}\nanonymous: {tier: free}":                 "never locked out",
 		"routes: [{pattern: /, cost: 6, also: [{tier: item, by: []}]}]":    "denies all its requests",
 	} {
 		c, err := loadRules(t, text)

@@ -170,3 +170,15 @@ func (a *audience) costMistakes(r *route.Rule) []Mistake {
 	return []Mistake{{"a route costs more than a tier's smallest limit, so that tier's requests to the route always get 422: " +
 		"lower the cost, raise the limit, or restrict the route with tiers", []any{"pattern", r.Pattern, "because", causes(tooSmall)}}}
 }
+
+// publicMistakes returns a mistake if a public route denies all requests without a key for a meter that it
+// has only inherited.
+func (a *audience) publicMistakes(r *route.Rule) []Mistake {
+	parent, inherits := r.Inherited["meters"]
+	i := slices.IndexFunc(r.MeterNames(), a.address.Excludes)
+	if !r.Public || !inherits || i < 0 {
+		return nil
+	}
+	return []Mistake{{"a public route inherits a meter for which the tier of addresses has none, so requests without a key get 403: " +
+		"add meters: {} to the route", []any{"pattern", r.Pattern, "meter", r.MeterNames()[i], "from", parent}}}
+}

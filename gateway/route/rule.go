@@ -57,6 +57,8 @@ type Rule struct {
 	// Inherited has the pattern of the route from which a field has its value, by the field's name in
 	// the file. It only explains the fields above, which have those values already.
 	Inherited map[string]string
+	// Dropped names the meters and the tiers of also that the route would inherit, but has replaced.
+	Dropped []string
 }
 
 // Errors says what clients get of the upstream's error responses.

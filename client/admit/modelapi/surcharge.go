@@ -24,7 +24,7 @@ var Options = [...]string{"service_tier", "speed", "inference_geo"}
 
 // ToolNames are the tools that a provider runs itself, and charges for. The type of a tool in a request
 // begins with its name, as in web_search_20250305.
-var ToolNames = [...]string{webSearch: "web_search", "file_search", "code_interpreter", "code_execution"}
+var ToolNames = [...]string{webSearch: "web_search", "file_search", "code_interpreter", "code_execution", "image_generation"}
 
 const webSearch = 0
 

@@ -43,7 +43,7 @@ func TestFieldsOfQueriesAndForms(t *testing.T) {
 	for want, queries := range map[string][]string{
 		"PUT": {
 			"_method=PUT", "a=1&_method=put&b=2", "a;_method=put", "_method=put#1", "%5f%6Dethod=%70ut", "_METHOD=put", ".method=put",
-			"+_method=put", "[_method]=put", "_method%00x=put", "_method=put%00", "_method=put&_method=PUT", "%%5Fmethod=put",
+			"_method[]=put", "_method[0]=put", "[_method]%5B12%5D=put", "+_method=put", "[_method]=put", "_method%00x=put", "_method=put%00", "_method=put&_method=PUT", "%%5Fmethod=put",
 			strings.Repeat("[", 9000) + "_method=put", strings.Repeat("a", 9000) + "&_method=put",
 		},
 		"PUT M-SEARCH": {"_method=put&_method=m-search"},

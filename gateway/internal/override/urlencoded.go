@@ -25,7 +25,8 @@ type urlencoded struct {
 const maxField = 48
 
 // reducedField matches the field _method, in which a hyphen stands for each run of punctuation.
-var reducedField = regexp.MustCompile(`(?i)^-method-?=-?(.*?)-?$`)
+// Express takes _method[0] for a list, and uses its first element.
+var reducedField = regexp.MustCompile(`(?i)^-method(?:-\d+)*-?=-?(.*?)-?$`)
 
 // separators end a field for at least one upstream.
 const separators = "&;#"

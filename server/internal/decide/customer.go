@@ -40,19 +40,22 @@ func (r *resolver) isCustomerOfGateway(item *Item) bool {
 	return r.isFromGateway(item) && keyname.IsAPIKey(item.Key) && r.rules.policy.KeyLookup().Covers(item.Key)
 }
 
-// isAddressWithoutTier reports whether a gateway has sent a client's address and named no tier, as one
-// without a policy does.
-func (r *resolver) isAddressWithoutTier(item *Item) bool {
-	return item.Tier == "" && keyname.IsAddress(item.Key) && r.callerIsGateway()
+// isClientAddress reports whether a gateway has sent the address of a client without a key.
+func (r *resolver) isClientAddress(item *Item) bool {
+	return keyname.IsAddress(item.Key) && r.callerIsGateway()
 }
 
-// resolutionOfAddress gives such an address the default tier, if there is one. It needn't be a known
-// key, because the gateway would otherwise serve it with limits of its own choice.
-func resolutionOfAddress(p *policy.Policy) policy.Resolution {
-	if p.DefaultTier() == nil {
+// resolutionOfAddress gives such an address the tier that the gateway names, or else the default tier.
+// It needn't be a known key, because the gateway serves it on public routes anyway.
+func resolutionOfAddress(p *policy.Policy, name string) policy.Resolution {
+	tier := p.DefaultTier()
+	if name != "" {
+		tier, _ = p.OfCall(name) // Resolve has found it
+	}
+	if tier == nil {
 		return policy.Resolution{}
 	}
-	return policy.Resolution{Tier: p.DefaultTier(), Status: policy.Active}
+	return policy.Resolution{Tier: tier, Status: policy.Active}
 }
 
 // guessedAddressTier is the tier that a gateway of 0.6.0 without a policy tries first for an address.
@@ -61,7 +64,7 @@ const guessedAddressTier = "pro"
 // unknownTier returns the error of an item that has no tier. It counts and logs that, unless a gateway is
 // finding out whether there is a tier for addresses, in which case no request fails.
 func (r *resolver) unknownTier(item *Item, place int, cause error) error {
-	isGuess := (item.Tier == "" || item.Tier == guessedAddressTier) && keyname.IsAddress(item.Key) && r.callerIsGateway()
+	isGuess := (item.Tier == "" || item.Tier == guessedAddressTier) && r.isClientAddress(item)
 	if !isGuess {
 		r.recordUnknownTier(item.Tier)
 	}

@@ -131,8 +131,8 @@ func (r *resolver) start(it *resolved, item *Item, place int, keys []resolved) e
 	if looksUp && !of.LookUp && !of.Known && r.isCustomerOfGateway(item) {
 		of, _ = r.rules.policy.Resolve(item.Key, "") // the customer's plan has any_key, so the lookup was skipped
 	}
-	if of.Status == policy.Unknown && !of.Known && r.isAddressWithoutTier(item) {
-		of = resolutionOfAddress(r.rules.policy)
+	if of.Status == policy.Unknown && !of.Known && r.isClientAddress(item) {
+		of = resolutionOfAddress(r.rules.policy, item.Tier)
 	}
 	r.identify(it, item, &of)
 	if looksUp || of.Organization != nil || item.Organization != "" {

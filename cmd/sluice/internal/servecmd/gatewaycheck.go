@@ -85,7 +85,7 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 	return errors.Join(err, failed)
 }
 
-// routeTable lists the routes. It has a column for inherited fields only if there are any.
+// routeTable lists the routes. It has a column for inheritance only if that affects some route.
 func routeTable(c *config.Config) string {
 	routes := c.Routes
 	if !slices.ContainsFunc(route.Patterns(routes), pathmatch.MatchesAll) {
@@ -94,14 +94,20 @@ func routeTable(c *config.Config) string {
 	rows := [][]string{{"route", "cost", "allowed for", "inherits"}}
 	for i, access := range c.Access(routes) {
 		r := &routes[i]
-		rows = append(rows, []string{r.Pattern, costText(c, r), callersText(r, &access), cmp.Or(config.Inheritance(r), "nothing")})
+		rows = append(rows, []string{r.Pattern, costText(c, r), callersText(r, &access), inheritanceText(r)})
 	}
-	if !slices.ContainsFunc(routes, func(r route.Rule) bool { return len(r.Inherited) > 0 }) {
+	if !slices.ContainsFunc(routes, func(r route.Rule) bool { return len(r.Inherited)+len(r.Dropped) > 0 }) {
 		for i := range rows {
 			rows[i] = rows[i][:len(rows[i])-1]
 		}
 	}
 	return cli.Table("", rows)
+}
+
+// inheritanceText says what the route takes from the routes that cover it, and which of their limits it escapes.
+func inheritanceText(r *route.Rule) string {
+	text := cmp.Or(config.Inheritance(r), "nothing")
+	return text + cli.TextUnless(len(r.Dropped) == 0, "; exempt from "+strings.Join(r.Dropped, ", "))
 }
 
 // costText says what a request on the route takes from its limits.

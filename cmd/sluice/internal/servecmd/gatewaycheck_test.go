@@ -191,8 +191,18 @@ func TestGatewayCheckMarksWhatIsInherited(t *testing.T) {
 		"/ 1;calls=1 keys of all plans nothing " +
 		"/reports/ 5;calls=1 keys of all plans meters from / " +
 		"GET /reports/all 5;calls=1 keys of all plans meters from /; cost, errors from /reports/ " +
-		"/free 1 keys of all plans nothing "
+		"/free 1 keys of all plans nothing; exempt from calls "
 	if code != 0 || !strings.HasPrefix(out, want) {
 		t.Errorf("exit code %d\n%s\n%s", code, out, stderr)
+	}
+}
+
+func TestGatewayCheckWarnsOfAPublicRouteThatVisitorsCannotUse(t *testing.T) {
+	const policy = "tiers: {pro: {meters: {exports: unlimited}}, anonymous: {any_key: true, meters: {exports: none}}}\ndefault_tier: pro"
+	for fields, want := range map[string]bool{"public: true": true, "public: true, meters: {}": false, "cost: 2": false} {
+		_, out, stderr := checkFiles(t, policy, "routes: [{pattern: /a/, meters: {exports: 1}}, {pattern: /a/about, "+fields+"}]")
+		if strings.Contains(out, "add meters: {} to the route (pattern /a/about, meter exports, from /a/)") != want || stderr != "" {
+			t.Errorf("%s: %s %s", fields, out, stderr)
+		}
 	}
 }
