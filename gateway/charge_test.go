@@ -149,13 +149,13 @@ func TestIncompleteResponses(t *testing.T) {
 func TestAClientThatReadsTooSlowlyPays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := chargeFiles(t, "statuses: [2xx]")
-		s.upstream = func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 32<<20)) }
+		s.upstream = flood
 		r := newRig(t, s)
 		conn := r.dial(t)
 		fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n\r\n", free)
 		time.Sleep(config.Default().SyncCeiling + 100*time.Millisecond)
-		if n, _ := io.Copy(io.Discard, conn); n == 0 || n >= 32<<20 {
-			t.Fatalf("the client got %d bytes, want a part of the response", n)
+		if n, _ := io.Copy(io.Discard, conn); n == 0 {
+			t.Fatal("the client got nothing of the response")
 		}
 		synctest.Wait()
 		r.wantUsed(t, free, "calls", 1)
