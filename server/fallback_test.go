@@ -142,7 +142,7 @@ func TestTheFallbackOnlyAsksToRetrySoon(t *testing.T) {
 		w := newFallback(t, 1).ways[0]
 		tokens := func(n uint32) map[string]uint32 { return map[string]uint32{"tokens": n} }
 		last := w.decision(&sluicev1.CheckRequest{Key: "sk_used", Cost: new(uint32(2)), Meters: tokens(50)})
-		if m := last.GetMeters()["tokens"]; !last.GetAllowed() || last.GetResetAfterMs() != 1000 || m.GetResetAfterMs() != 1000 {
+		if m := last.GetMeters()["tokens"]; !last.GetAllowed() || last.GetLimit()+last.GetResetAfterMs() != 0 || m.GetLimit()+m.GetResetAfterMs() != 0 {
 			t.Errorf("the last units announce a long wait: %v", last)
 		}
 		for name, req := range map[string]*sluicev1.CheckRequest{
@@ -207,7 +207,7 @@ func TestAGatewaySharesTheFallbackCount(t *testing.T) {
 		if _, err := w.rpc.Check(ctx, &sluicev1.CheckRequest{Key: keyname.UnverifiedKey(key), Tier: "free"}); err != nil {
 			t.Fatal(err)
 		}
-		if got := w.check(keyRequest{key: key, cost: 1}); got != (answer{200, 2, 0}) {
+		if got := w.check(keyRequest{key: key, cost: 1}); got != (answer{200, 0, 0}) { // the last unit has no numbers
 			t.Errorf("got %+v", got)
 		}
 		if c.recover(); c.app.Asked(keyname.UnverifiedKey(key)) > 0 {
