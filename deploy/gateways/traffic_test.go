@@ -72,9 +72,13 @@ func keepsHeadersAfter1xx(t *testing.T, g *gateway) {
 	if g.name != "nginx" { // before 1.29, nginx takes a 103 for the final response
 		requests["/api/items?hints"] = nil
 	}
+	id := "client-7"
+	if g.sluice != "" { // sluice gateway prefers the API's ID
+		id = "the-apis-own"
+	}
 	for path, headers := range requests {
 		a := g.send(t, "POST", path, newKey(), "some body", append(headers, "X-Request-Id", "client-7")...)
-		a.wants(t, 200, "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "1", "X-Request-Id", "client-7")
+		a.wants(t, 200, "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "1", "X-Request-Id", id)
 	}
 }
 
