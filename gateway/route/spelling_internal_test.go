@@ -296,7 +296,7 @@ func TestListedSpellingsKeepTheirRoutes(t *testing.T) {
 
 func TestMatchingAPlainPathAllocatesNothing(t *testing.T) {
 	table, _ := NewTable([]Rule{{Pattern: "/"}, {Pattern: "/files/"}, {Pattern: "GET /files/{id}"}})
-	r := httptest.NewRequest("GET", "/files/AbC.json", nil)
+	r := httptest.NewRequest("GET", "/files/AbC.json?Q=a%20b&method=c", nil)
 	if allocations := testing.AllocsPerRun(100, func() { table.Match(r, override.Methods{}) }); allocations > 0 {
 		t.Errorf("%v allocations", allocations)
 	}

@@ -75,7 +75,18 @@ func isOverrideHeader(name string) bool {
 		httptext.SameName(name, "X-Method-Override")
 }
 
-// mayHaveField spares most queries the scan.
+// mayHaveField reports whether the name of some parameter begins with punctuation or an escape. That
+// spares most queries the scan.
 func mayHaveField(query string) bool {
-	return strings.Contains(query, "%") || strings.Contains(strings.ToLower(query), "method")
+	for query != "" {
+		if !isAlphanumeric(query[0]) {
+			return true
+		}
+		end := strings.IndexAny(query, separators)
+		if end < 0 {
+			break
+		}
+		query = query[end+1:]
+	}
+	return false
 }

@@ -99,11 +99,15 @@ func (u *urlencoded) add(c byte) {
 	case u.nameCut:
 	case c == 0 && !u.inValue:
 		u.nameCut = true
-	case 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9':
+	case isAlphanumeric(c):
 		u.field = append(u.field, c)
 	case !bytes.HasSuffix(u.field, []byte("-")):
 		u.field = append(u.field, '-')
 	}
 	u.nonASCII = u.nonASCII || u.inValue && c >= utf8.RuneSelf
 	u.tooLong = len(u.field) > maxField
+}
+
+func isAlphanumeric(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
 }
