@@ -84,8 +84,12 @@ func (s *shop) want(key string, status int, limit uint32) {
 	for i, w := range s.ways {
 		for _, way := range w.all {
 			got := way.ask(keyRequest{key: key, cost: 1})
-			if got.status != status && !(way.only429 && status != 200 && got.status == 429) || limit > 0 && got.limit != limit {
-				s.t.Fatalf("%s, %s of node %d: got %+v, want %d with the limit %d", key, way.name, i, got, status, limit)
+			shown := limit
+			if way.headers && (status == 401 || status == 403 || status == 503) { // a rejected key gets no numbers
+				shown = 0
+			}
+			if got.status != status && !(way.only429 && status != 200 && got.status == 429) || limit > 0 && got.limit != shown {
+				s.t.Fatalf("%s, %s of node %d: got %+v, want %d with the limit %d", key, way.name, i, got, status, shown)
 			}
 		}
 	}
