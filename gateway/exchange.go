@@ -11,7 +11,7 @@ import (
 )
 
 // An exchange takes one request through its steps, and keeps their results. Only the goroutine that
-// serves the request may use it.
+// serves the request may use it, except as revision.go describes.
 type exchange struct {
 	in       request
 	match    match      // the caller, the route and the limits
