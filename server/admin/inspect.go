@@ -25,7 +25,7 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err != nil {
 		return nil, err
 	}
-	last, uncounted := s.lastUseOf(ctx, names, of.key.ID), of.uncounted // standingOf may replace of
+	last, uncounted := s.lastUseOf(ctx, names, of), of.uncounted // standingOf may replace of
 	resolved, err := s.standingOf(ctx, names, &of, req, last)
 	if err != nil {
 		return nil, cmp.Or(s.mistaken(ctx, names, of, req), resolveError(err))

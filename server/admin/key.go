@@ -155,6 +155,11 @@ func (n *names) resolve(of subject, req keyRequest, last lastUse) (r policy.Reso
 func (n *names) resolveText(key, tier string, last lastUse) (r policy.Resolution, assumed bool, err error) {
 	r, err = n.policy.Resolve(key, tier)
 	if tier != "" {
+		// Nodes don't require a gateway's addresses to be listed, or the scopes of a listed key.
+		if err == nil && r.Status == policy.Unknown && !r.LookUp && (keyname.IsAddress(key) || last().Known) {
+			r.Tier, _ = n.policy.OfCall(tier)
+			r.Status = cmp.Or(last().Status, policy.Active)
+		}
 		return r, false, err
 	}
 	if r.Known {
@@ -162,9 +167,10 @@ func (n *names) resolveText(key, tier string, last lastUse) (r policy.Resolution
 		r, err = n.withTierOfCall(r, tier, last)
 		return r, assumed, err
 	}
-	// With require_known_keys an unlisted key is denied whatever tier it had before, unless it is a scope of a listed key
-	// or that tier has any_key.
-	if used := last(); used.Known || used.Tier != nil && (!n.policy.RequireKnownKeys() || n.policy.AcceptsAnyKey(used.Tier.Name())) {
+	// With require_known_keys an unlisted key is denied whatever tier it had before, unless it is a scope of a listed key,
+	// an address, or that tier has any_key.
+	mayBeUnlisted := keyname.IsAddress(key) || !n.policy.RequireKnownKeys()
+	if used := last(); used.Known || used.Tier != nil && (mayBeUnlisted || n.policy.AcceptsAnyKey(used.Tier.Name())) {
 		return used, false, nil
 	}
 	return r, r.Tier != nil, err

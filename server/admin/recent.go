@@ -21,14 +21,17 @@ import (
 // policy no longer has that tier. LookUp says that the tier came from a lookup of SHA256. The first call queries all nodes.
 type lastUse func() policy.Resolution
 
-func (s *service) lastUseOf(ctx context.Context, n *names, id limiter.Identity) lastUse {
+func (s *service) lastUseOf(ctx context.Context, n *names, of subject) lastUse {
 	return sync.OnceValue(func() policy.Resolution {
-		k, found := s.recent(ctx, id.String())[id]
+		k, found := s.recent(ctx, of.key.ID.String())[of.key.ID]
 		if !found {
 			return policy.Resolution{}
 		}
 		if listed := n.policy.Listed(k.SHA256); listed.Known { // also for KEY/SCOPE, if the policy lists KEY
 			listed.Tier = n.tierOf(k)
+			if own, ok := n.policy.ByRef(k.TierRef); ok && of.sha256 != k.SHA256 && listed.Tier != nil && own.Name() != listed.Tier.Name() {
+				listed.Tier, listed.Organization, listed.OrganizationOnly = own, nil, false // the scope has a tier of its own
+			}
 			return listed
 		}
 		if tier := n.policy.ByRefWithQuota(k.TierRef, k.Quota); tier != nil {

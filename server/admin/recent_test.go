@@ -19,7 +19,7 @@ tiers:
   login: {windows: [{limit: 3, per: 15m}], meters: {tokens: [{limit: 9}]}}
 call_limits: {}
 `
-	const withDefault = "default_tier: free\n"
+	const withDefault, known = "default_tier: free\n", "require_known_keys: true\n"
 	listing := func(key string) string { return "keys: [{sha256: " + policy.HashKey(key) + ", tier: login}]\n" }
 	type lists = map[string]peer.LimitedKeys
 	used := func(tier string, ago time.Duration) peer.LimitedKeys {
@@ -29,10 +29,13 @@ call_limits: {}
 	sampled.Sampled = true
 	scoped := used("login", 1)
 	scoped.Keys[0].SHA256 = sha256.Sum256([]byte("k"))
+	ownTier := used("free", 1)
+	ownTier.Keys[0].SHA256 = scoped.Keys[0].SHA256
 
 	for name, c := range map[string]struct {
 		policy, tier      string
 		requests, denials lists
+		key               string // "": k/scope
 		want              string
 		assumed           bool
 		keptFor           time.Duration // the key's history
@@ -53,6 +56,10 @@ call_limits: {}
 		"the latest of all nodes": {requests: lists{"a": used("free", 2), "b": used("login", 1), "c": used("free", 3)}, want: "login"},
 		"no default tier":         {policy: "\n", requests: lists{"a": used("login", 1)}, want: "login"},
 		"a listed key":            {policy: withDefault + listing("k/scope"), requests: lists{"a": used("free", 1)}, want: "login"},
+		"a scope's own tier":      {policy: known + listing("k"), requests: lists{"a": ownTier}, want: "free"},
+		"a scope's explicit tier": {policy: known + listing("k"), tier: "free", requests: lists{"a": ownTier}, want: "free"},
+		"a gateway's address":     {policy: known, key: "ip:192.0.2.1", requests: lists{"a": used("free", 1)}, want: "free"},
+		"an address's given tier": {policy: known, key: "ip:192.0.2.1", tier: "login", want: "login"},
 		"a key no longer listed":  {policy: "require_known_keys: true\n", requests: lists{"a": used("login", 1)}},
 		"a scope of a listed key": {policy: "require_known_keys: true\n" + listing("k"), requests: lists{"a": scoped}, want: "login"},
 	} {
@@ -70,10 +77,11 @@ call_limits: {}
 				return status, nil
 			}
 			r := serve(t, cluster, p)
-			id := r.hasher.Key("k/scope").ID
+			key := cmp.Or(c.key, "k/scope")
+			id := r.hasher.Key(key).ID
 			copyWithID(cluster.requests, c.requests, id)
 			copyWithID(cluster.limited, c.denials, id)
-			resp, err := r.Inspect(t.Context(), &adminv1.InspectRequest{Key: "k/scope", Tier: c.tier})
+			resp, err := r.Inspect(t.Context(), &adminv1.InspectRequest{Key: key, Tier: c.tier})
 			if err != nil || resp.GetTier() != c.want || resp.GetTierAssumed() != c.assumed {
 				t.Errorf("tier %q, assumed %v, %v; want %q, %v", resp.GetTier(), resp.GetTierAssumed(), err, c.want, c.assumed)
 			}

@@ -70,7 +70,7 @@ func (s *service) countsToReset(ctx context.Context, n *names, of subject, own *
 	if tier == nil && of.cached != nil {      // the application's limits may have meters of their own
 		tier = of.resolution().Tier
 	}
-	return append([]string{contract.Requests}, n.meterNames(cmp.Or(tier, own), s.lastUseOf(ctx, n, of.key.ID))...)
+	return append([]string{contract.Requests}, n.meterNames(cmp.Or(tier, own), s.lastUseOf(ctx, n, of))...)
 }
 
 func (s *service) logReset(ctx context.Context, resp *adminv1.ResetResponse) {

@@ -50,7 +50,7 @@ func (b *usageBatch) identify(ctx context.Context, item *usageItem) (err error) 
 
 // planListedKey gives a listed key its tier, or leaves that to planLookedUpKeys.
 func (b *usageBatch) planListedKey(ctx context.Context, item *usageItem, listed policy.Resolution) error {
-	listed, err := b.names.withTierOfCall(listed, item.GetTier(), b.lastUseOf(ctx, b.names, item.of.key.ID))
+	listed, err := b.names.withTierOfCall(listed, item.GetTier(), b.lastUseOf(ctx, b.names, item.of))
 	if err != nil {
 		return resolveError(err)
 	}
@@ -199,7 +199,7 @@ func (b *usageBatch) planOtherKeys(ctx context.Context) {
 	oneByOne(ctx, b.valid(func(item *usageItem) bool { return item.tier == nil }), func(ctx context.Context, item *usageItem) error {
 		last := sync.OnceValue(func() (r policy.Resolution) {
 			if _, ok := recent()[item.of.key.ID]; ok {
-				r = b.lastUseOf(ctx, b.names, item.of.key.ID)()
+				r = b.lastUseOf(ctx, b.names, item.of)()
 			}
 			return r
 		})
