@@ -65,6 +65,7 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 		fmt.Fprintln(w, alsoTable(c.Routes))
 	}
 	printKeyRules(w, c)
+	printAddressRule(w, c)
 	printErrorRules(w, c)
 	if c.UpstreamKey != "" {
 		fmt.Fprintln(w, "only customers get the upstream's API key: a key that is neither listed nor found by a lookup gets 401, except on public routes")
@@ -193,6 +194,26 @@ func printKeyRules(w io.Writer, c *config.Config) {
 		statuses := cmp.Or(joinTexts(r.Statuses), "all") + cli.TextUnless(len(r.Except) == 0, " except "+joinTexts(r.Except))
 		fmt.Fprintf(w, "statuses that are charged to %s: %s\n", strings.Join(r.Meters, ", "), statuses)
 	}
+}
+
+// printAddressRule says what requests without a key count against, if there is a route for them.
+func printAddressRule(w io.Writer, c *config.Config) {
+	anonymous, _ := c.AnonymousTier() // c is valid
+	var isUsed bool
+	var uncounted []string
+	for _, r := range c.Routes {
+		if r.Public && !r.Unlimited {
+			isUsed, uncounted = true, append(uncounted, r.MeterNames()...)
+		}
+	}
+	if !isUsed || c.Policy.BuiltIn() {
+		return
+	}
+	tier := anonymous.Local
+	uncounted = slices.DeleteFunc(uncounted, func(meter string) bool { return tier.Meter(meter) != nil || tier.Excludes(meter) })
+	slices.Sort(uncounted)
+	fmt.Fprintf(w, "requests without a key get the limits of %s for each IP address%s\n", tier.Name(),
+		cli.TextUnless(len(uncounted) == 0, ", and don't count in "+strings.Join(slices.Compact(uncounted), ", ")))
 }
 
 func joinTexts[T fmt.Stringer](list []T) string {

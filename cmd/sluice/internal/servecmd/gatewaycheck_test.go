@@ -197,6 +197,20 @@ func TestGatewayCheckMarksWhatIsInherited(t *testing.T) {
 	}
 }
 
+func TestGatewayCheckSaysWhatRequestsWithoutAKeyPay(t *testing.T) {
+	const policy = "tiers: {pro: {meters: {a: unlimited, b: unlimited}}, anonymous: {any_key: true, meters: {a: [{limit: 1}]}}}\ndefault_tier: pro"
+	const limits = "requests without a key get the limits of anonymous for each IP address"
+	for fields, want := range map[string]string{
+		"public: true, meters: {a: 1}":       limits + " the upstream's",
+		"public: true, meters: {a: 1, b: 1}": limits + ", and don't count in b the upstream's",
+		"public: true, unlimited: true":      "all plans the upstream's",
+	} {
+		if _, out, stderr := checkFiles(t, policy, "routes: [{pattern: /a, "+fields+"}]"); !strings.Contains(out, want) {
+			t.Errorf("%s: %s %s", fields, out, stderr)
+		}
+	}
+}
+
 func TestGatewayCheckWarnsOfAPublicRouteThatVisitorsCannotUse(t *testing.T) {
 	const policy = "tiers: {pro: {meters: {exports: unlimited}}, anonymous: {any_key: true, meters: {exports: none}}}\ndefault_tier: pro"
 	for fields, want := range map[string]bool{"public: true": true, "public: true, meters: {}": false, "cost: 2": false} {
