@@ -169,6 +169,22 @@ def test_only_model_paths_use_tokens(path, tokens):
     assert (limiter.used["k"], limiter.used_of("tokens")["k"]) == (1, tokens)
 
 
+@pytest.mark.parametrize(
+    ("path", "body", "options", "is_counted"),
+    [
+        ("/tickets/7/messages", {"text": "hello"}, {}, False),
+        ("/surveys/7/responses", {"rating": 5}, {}, False),
+        ("/deployments/gpt4/responses", {"Input": "hello"}, {}, True),
+        ("/v1/messages", {"text": "hello"}, {}, True),
+        ("/tickets/7/messages", {"text": "hello"}, {"calls_model": lambda _: True}, True),
+    ],
+)
+def test_an_ordinary_endpoint_may_end_like_a_model_path(path, body, options, is_counted):
+    limiter = FakeSluice()
+    assert post(limiter, route(JSON, BODY, END), body, path, **options)[0] == 200
+    assert (limiter.used["k"], limiter.used_of("tokens")["k"] > 0) == (1, is_counted)
+
+
 def test_other_paths_work_without_tokens():
     limiter = FakeSluice()
     limiter.exclude_meter("k", "tokens")

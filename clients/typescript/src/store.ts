@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { hash } from 'node:crypto'
+import { isIP } from 'node:net'
 import type { Decision } from './decision.js'
 import { SluiceError } from './errors.js'
 import { checkLimiter, wrong } from './options.js'
@@ -44,6 +45,8 @@ const ownLimits = "limits that the policy's call_limits allows, as { tier: '=5/1
 const absentLimit =
   "a key's tier doesn't limit requests, but express-rate-limit shows its option limit in the headers: " +
   "exempt such keys with the option skip, or use Sluice's own middleware"
+const unknownAddress =
+  'the policy rejects unknown keys, so this store denies every IP address: give the store a tier that has any_key: true in the policy'
 const unseenLimit = "the option limit is a function, whose result a store cannot check: unless it returns the limit of the key's tier, clients see wrong numbers. If all keys have the same, give that number"
 
 /** The prefixes of each limiter's stores. */
@@ -146,6 +149,7 @@ export class SluiceStore {
     const answer = await (this.#hits ? this.#reserve(name) : this.#check(name, 1))
     const d = answer.decision
     if (d.decided && d.allowed && d.limit === 0) this.#warn(absentLimit)
+    if (d.reason === 'key_unknown' && isIP(name.split('/')[0]!)) this.#warn(unknownAddress)
     if (!d.decided || isBarred(d) || d.limit === 0) return answer
     if (this.#limit === undefined) this.#warn(unseenLimit)
     else if (d.limit !== this.#limit) this.#warnOfOption('limit', this.#limit, d.limit)

@@ -101,6 +101,8 @@ test('if the policy requires known keys, a store still counts by itself', async 
   assert.equal(await answers([200], 'unknown'), '429/0')
   assert.equal(await answers([200, 200, 200], 'listed'), '200/1 200/0 429/0')
   assert.deepEqual([(await limiter.check('listed', { cost: 0 })).remaining, warnings], [2, []])
+  assert.equal(await answers([200], '192.0.2.1'), '429/0')
+  assert.match(warnings.join(), /denies every IP address/)
 })
 
 test('limit may be a function', async t => {

@@ -9,7 +9,7 @@ from .client import Sluice
 from .contract import Refusal
 from .decision import check_meters
 from .errors import LimitReached, SluiceError
-from .estimate import is_model_path
+from .estimate import is_applications_own, is_model_path
 from .events import Event
 from .http import Headers, Request, RequestKeys, add_headers, note_count
 from .json_values import MAX_BODY, parse_json
@@ -39,7 +39,7 @@ class UsageMiddleware(SluiceMiddleware):
         key: Callable[[Request], RequestKeys | Awaitable[RequestKeys]],
         skip: Callable[[Request], bool | Awaitable[bool]] | None = None,
         refuse: Callable[[Refusal], object] | None = None,
-        calls_model: Callable[[Request], bool | Awaitable[bool]] = lambda request: is_model_path(request.path),
+        calls_model: Callable[[Request], bool | Awaitable[bool]] | None = None,
         meter: str = "tokens",
         run: bool = False,
         max_answer_reservation: int | None = None,
@@ -51,8 +51,11 @@ class UsageMiddleware(SluiceMiddleware):
         self._calls_model = calls_model
         self._uploads = Uploads()
 
+    async def _may_call_model(self, request: Request) -> bool:
+        return await resolve(self._calls_model(request)) if self._calls_model else is_model_path(request.path)
+
     async def _limit(self, request: Request, scope: Message, receive: Receive, send: Send) -> None:
-        if request.method != "POST" or not await resolve(self._calls_model(request)):
+        if request.method != "POST" or not await self._may_call_model(request):
             return await super()._limit(request, scope, receive, send)
         skipped = await resolve(self._skip(request)) if self._skip else False
         if skipped:
@@ -60,11 +63,16 @@ class UsageMiddleware(SluiceMiddleware):
         question = self._rules.question(await resolve(self._rules.key(request)), request.headers.get("x-request-id"))
         if not question.keys:
             return await send_refusal(self._rules.refusal(None, question.request_id), scope, send)
+        try:
+            body, receive = await self._uploads.read_ahead(receive)
+        except SluiceError as error:
+            return await send_refusal(self._rules.refusal(error, question.request_id), scope, send)
+        if self._calls_model is None and is_applications_own(request.path, body):
+            return await super()._limit(request, scope, receive, send)
         arguments = {**question.arguments(), **self._options, "path": request.path}
         del arguments["explain"]
         async with AsyncExitStack() as stack:
             try:
-                body, receive = await self._uploads.read_ahead(receive)
                 usage = await stack.enter_async_context(reserve_usage(self._limiter, request=body, **arguments))
             except (LimitReached, SluiceError) as error:
                 return await send_refusal(self._rules.refusal(error, question.request_id), scope, send)

@@ -35,6 +35,10 @@ _MODEL_PATHS = (
     *("/v1/batches", "/openai/batches", "/messages/batches"),
 )
 
+# Ordinary endpoints have these endings too. A model call has a version in front, or one of these fields.
+_COMMON_ENDING = re.compile(r"(?<!/v\d)/(messages|responses)$")
+_MODEL_FIELDS = {"model", "messages", "input", "prompt", "instructions", "conversation", "previous_response_id"}
+
 # The top-level members that the model reads. It reads schemas as JSON, with the names of their members.
 _SCHEMAS = ("tools", "functions", "response_format", "output_config", "output_format", "text", "chat_template_kwargs")
 _CONTENT = (
@@ -105,6 +109,14 @@ def _prompts(prompt: object) -> int:
 def is_model_path(path: str) -> bool:
     """Reports whether a POST to this path makes a model use tokens, in OpenAI's or Anthropic's API."""
     return _plain_path(path).endswith(_MODEL_PATHS)
+
+
+def is_applications_own(path: str, body: object) -> bool:
+    """Reports whether a POST only shares its path's ending with a model call, as one to /tickets/7/messages may."""
+    fields = as_object(body)
+    if fields is None or not _COMMON_ENDING.search(_plain_path(path)):
+        return False
+    return _MODEL_FIELDS.isdisjoint(name.lower() for name in fields)
 
 
 def _plain_path(path: str) -> str:
