@@ -33,6 +33,7 @@ on_denial: {lockout: 1}
 routes:
   - pattern: GET /items/{id}
     also: [{tier: item, by: [customer, {path: id}]}, {tier: place, by: [address, route]}]
+  - {pattern: /open, public: true}
 `), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +78,7 @@ routes:
 	c.says(0, `usage cleared \(requests, lockout\)`, "reset", "--name", "Alone")
 	testwait.Until(t, "the gateway has forgotten the denial", func() bool { return send("/", "sk_live_alone") == 200 })
 
-	send("/", "")
+	send("/open", "")
 	c.says(0, `\ntier +place\n`, "inspect", "--key", "ip:127.0.0.1")
 }
 

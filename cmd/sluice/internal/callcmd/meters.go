@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -78,6 +79,10 @@ type costValue struct {
 func (c *costValue) Set(text string) (err error) {
 	first, _, _ := strings.Cut(text, ";")
 	c.named = !strings.Contains(first, "=")
+	if n, err := strconv.ParseUint(text, 0, 32); err == nil { // as in every flag for a number, such as 1_000
+		c.units = uint32(n)
+		return nil
+	}
 	c.units, err = c.meters.addCost(text)
 	return err
 }

@@ -164,6 +164,6 @@ func TestGatewayCountsAddressesInAFixedWindow(t *testing.T) {
 	policy := "tiers: {fixed: {windows: [{limit: 3, per: 10m, fixed: true}]}}\nrequire_known_keys: true"
 	onSite(t, policy, "policy: policy.yaml\nanonymous: {tier: fixed}\nroutes: [{pattern: /, public: true}]", func(s *site) {
 		sleepUntilNext(time.Minute)
-		s.wantLimit(6, callOf("/"), 540) // each of the two gateways counts by itself
+		s.wantLimit(3, callOf("/"), 540) // through both gateways together
 	})
 }
