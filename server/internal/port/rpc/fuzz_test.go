@@ -75,7 +75,7 @@ func agree(t *testing.T, b []byte, m proto.Message) {
 	if (err == nil) != (wantErr == nil) {
 		t.Fatalf("%T: error %v, protobuf has %v", m, err, wantErr)
 	}
-	if want := translate(m); err == nil && (got.sequence != want.sequence || got.timeoutMs != want.timeoutMs || got.skipLookupWait != want.skipLookupWait || !slices.EqualFunc(got.items, want.items, sameItem)) {
+	if want := translate(m); err == nil && !got.equal(want) {
 		t.Fatalf("got %+v, protobuf has %+v", got, want)
 	}
 }
@@ -97,6 +97,11 @@ type parsed struct {
 	timeoutMs      uint32
 	skipLookupWait bool
 	items          []decide.Item
+}
+
+func (p parsed) equal(other parsed) bool {
+	return p.sequence == other.sequence && p.timeoutMs == other.timeoutMs && p.skipLookupWait == other.skipLookupWait &&
+		slices.EqualFunc(p.items, other.items, sameItem)
 }
 
 // parseByHand parses b as the codec does with a message of the type of kind.
@@ -161,6 +166,9 @@ func filled(t testing.TB, m proto.Message, n int) proto.Message {
 			t.Fatalf("%s: add its kind to this function", f.FullName())
 		}
 	}
+	if check, ok := m.(*sluicev1.CheckRequest); ok {
+		check.Key += "/" + check.GetScope() // with any other key, the scope is ignored
+	}
 	return m
 }
 
@@ -172,7 +180,7 @@ func TestEveryFieldOfARequestIsParsed(t *testing.T) {
 			without := proto.Clone(full)
 			without.ProtoReflect().Clear(f)
 			agree(t, wire(t, without), proto.Clone(kind))
-			if reflect.DeepEqual(translate(without), translate(full)) {
+			if translate(without).equal(translate(full)) {
 				t.Errorf("%s makes no difference", f.FullName())
 			}
 			return true
