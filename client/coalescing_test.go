@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -125,8 +126,8 @@ func sentAtOnce(t *testing.T, callers int) (atOnce int) {
 		all.Go(func() { mustCheck(t, c, "slow") })
 		pass(20 * time.Microsecond)
 		begun := time.Now()
-		for range callers {
-			all.Go(func() { mustCheck(t, c, "many") })
+		for i := range callers { // with one key, the limit on its in-flight calls could hold some back
+			all.Go(func() { mustCheck(t, c, strconv.Itoa(i)) })
 		}
 		all.Wait()
 		for _, call := range limiter.Calls("Check") {
