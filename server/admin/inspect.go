@@ -7,6 +7,7 @@ import (
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 	"github.com/overten/sluice/server/admin/internal/verdict"
@@ -80,7 +81,12 @@ func (in *inspection) read(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if likely := in.names.tierKeeping(st, resolved.Tier); resolved.assumed && !in.subject.lookedUp && likely != resolved.Tier {
+	guess := resolved.Tier
+	// If an unlisted address has counts, a gateway has sent it, and the nodes accept it.
+	if st.Found && resolved.Status == policy.Unknown && keyname.IsAddress(in.req.GetKey()) && in.names.policy.DefaultTier() != nil {
+		guess, resolved.Status, resolved.assumed = in.names.policy.DefaultTier(), policy.Active, true
+	}
+	if likely := in.names.tierKeeping(st, guess); resolved.assumed && !in.subject.lookedUp && likely != resolved.Tier {
 		resolved.Tier = likely
 		if st, err = in.Cluster.Inspect(ctx, counted, likely); err != nil { // the exactness depends on the tier
 			return err

@@ -155,7 +155,8 @@ func (n *names) resolve(of subject, req keyRequest, last lastUse) (r policy.Reso
 func (n *names) resolveText(key, tier string, last lastUse) (r policy.Resolution, assumed bool, err error) {
 	r, err = n.policy.Resolve(key, tier)
 	if tier != "" {
-		// Nodes don't require a gateway's addresses to be listed, or the scopes of a listed key.
+		// Even with require_known_keys, nodes accept a client address from a gateway, and KEY/SCOPE
+		// if the policy lists KEY.
 		if err == nil && r.Status == policy.Unknown && !r.LookUp && (keyname.IsAddress(key) || last().Known) {
 			r.Tier, _ = n.policy.OfCall(tier)
 			r.Status = cmp.Or(last().Status, policy.Active)
@@ -167,13 +168,20 @@ func (n *names) resolveText(key, tier string, last lastUse) (r policy.Resolution
 		r, err = n.withTierOfCall(r, tier, last)
 		return r, assumed, err
 	}
-	// With require_known_keys an unlisted key is denied whatever tier it had before, unless it is a scope of a listed key,
-	// an address, or that tier has any_key.
-	mayBeUnlisted := keyname.IsAddress(key) || !n.policy.RequireKnownKeys()
-	if used := last(); used.Known || used.Tier != nil && (mayBeUnlisted || n.policy.AcceptsAnyKey(used.Tier.Name())) {
+	if used := last(); n.stillAccepts(key, &used) {
 		return used, false, nil
 	}
 	return r, r.Tier != nil, err
+}
+
+// stillAccepts reports whether the nodes would accept an unlisted key in the tier of its last request.
+// With require_known_keys, they accept only a scope of a listed key, a client address, and a key in a
+// tier with any_key.
+func (n *names) stillAccepts(key string, last *policy.Resolution) bool {
+	if last.Known || last.Tier == nil {
+		return last.Known
+	}
+	return !n.policy.RequireKnownKeys() || keyname.IsAddress(key) || n.policy.AcceptsAnyKey(last.Tier.Name())
 }
 
 // leavesTierToCall reports whether a listed key's entry names neither a tier nor an organization.

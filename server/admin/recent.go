@@ -29,8 +29,10 @@ func (s *service) lastUseOf(ctx context.Context, n *names, of subject) lastUse {
 		}
 		if listed := n.policy.Listed(k.SHA256); listed.Known { // also for KEY/SCOPE, if the policy lists KEY
 			listed.Tier = n.tierOf(k)
-			if own, ok := n.policy.ByRef(k.TierRef); ok && of.sha256 != k.SHA256 && listed.Tier != nil && own.Name() != listed.Tier.Name() {
-				listed.Tier, listed.Organization, listed.OrganizationOnly = own, nil, false // the scope has a tier of its own
+			// If a scope was counted in another tier than its key has, that tier replaces the key's plan.
+			isScope := of.sha256 != k.SHA256
+			if used, ok := n.policy.ByRef(k.TierRef); ok && isScope && listed.Tier != nil && used.Name() != listed.Tier.Name() {
+				listed.Tier, listed.Organization, listed.OrganizationOnly = used, nil, false
 			}
 			return listed
 		}

@@ -60,6 +60,8 @@ call_limits: {}
 		"a scope's explicit tier": {policy: known + listing("k"), tier: "free", requests: lists{"a": ownTier}, want: "free"},
 		"a gateway's address":     {policy: known, key: "ip:192.0.2.1", requests: lists{"a": used("free", 1)}, want: "free"},
 		"an address's given tier": {policy: known, key: "ip:192.0.2.1", tier: "login", want: "login"},
+		"an idle address":         {policy: known + withDefault, key: "ip:192.0.2.1", keptFor: time.Minute, want: "free", assumed: true},
+		"an uncounted address":    {policy: known + withDefault, key: "ip:192.0.2.1"},
 		"a key no longer listed":  {policy: "require_known_keys: true\n", requests: lists{"a": used("login", 1)}},
 		"a scope of a listed key": {policy: "require_known_keys: true\n" + listing("k"), requests: lists{"a": scoped}, want: "login"},
 	} {
