@@ -47,18 +47,20 @@
 //
 // A request that the limiter allows costs one unit, even if the gateway or the upstream then rejects
 // it. Only a request with a lease gets everything back, if it can't have reached the upstream. So while
-// the upstream fails, every request gets a lease. So does one whose form may still name another method.
+// the upstream fails, every request gets a lease. A form upload gets one too if a later _method
+// field could change its route: see revision.go.
 //
-// Every response has X-Request-Id. It has the X-RateLimit headers if its request was compared with a count,
-// and no shared cache may store it. The gateway's own errors have the contract's body, or a gRPC status.
-// The setting errors says which of the upstream's errors get such a body too.
+// Every response has X-Request-Id. It has the X-RateLimit headers if the request was checked against a limit,
+// unless a shared cache may store it. The gateway's own errors have the contract's body, or a gRPC status.
+// [config.Config.ErrorsOn] says which of the upstream's errors are replaced with such a body.
 //
 // A run holds a lease while it is served. The upstream gets the lease's id in [LeaseHeader], and
 // clients never see it. If the upstream responds with 202 and no cost, the lease stays for the worker
 // that has the id. Otherwise the gateway releases it when the response ends or breaks off.
 //
 // A request is settled exactly once, at the first of these events: its inspector knows the final
-// usage, the response's body ends, or exchange.end runs. A lease that only charge needs is settled at
-// once if the status is free, or opens a WebSocket. A timeout, a client that leaves and an eviction from
-// memory only interrupt the request, from another goroutine. The request's own goroutine then settles it.
+// usage, the response's body ends, or exchange.end runs. If a request has a lease only for the setting
+// charge, it is settled as soon as the upstream sends a free status or opens a WebSocket. A timeout, a
+// client that leaves and an eviction from memory only interrupt the request, from another goroutine.
+// The request's own goroutine then settles it.
 package gateway

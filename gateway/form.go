@@ -14,7 +14,7 @@ import (
 
 // A form's field _method can make a POST a request for another route. The gateway looks for the field
 // only if another method has another route. It reads the start of the form before it decides, and
-// scans the rest while that is forwarded. For a field that comes so late, see revision.go.
+// scans the rest while that is forwarded. revision.go handles a field that is found then.
 
 // formStart is how much of a form the gateway reads before it decides.
 const formStart = 16 << 10
@@ -64,7 +64,7 @@ func (x *exchange) readForm() {
 	}
 }
 
-// readStart reads and scans the first formStart bytes, for which the client has the time in timeout.
+// readStart reads and scans the first formStart bytes. It fails if they take longer than timeout.
 func (f *form) readStart(conn *response, timeout time.Duration) error {
 	client := http.NewResponseController(conn)
 	_ = client.SetReadDeadline(time.Now().Add(timeout))

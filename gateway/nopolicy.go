@@ -37,7 +37,8 @@ func (q *inquiry) askForStatus(req *admit.Request) admit.Verdict {
 
 // nodesCannotCount reports whether the caller is an address that the nodes are unable to count, and warns
 // if so. reason and err are their response. Their policy may lack a tier for addresses, and nodes of 0.6.0
-// reject addresses if they require known keys. With items, an error may be about one of those instead.
+// reject addresses if they require known keys. If the request has items, an error may be about an
+// item, so it doesn't count.
 func (q *inquiry) nodesCannotCount(reason client.Reason, err error) bool {
 	if !q.caller.Anonymous || len(q.limits.Items) > 0 && err != nil || !rejectsAddress(reason, err) {
 		return false

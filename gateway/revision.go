@@ -16,8 +16,8 @@ import (
 // what the request has taken, and decides again under the rules of both methods. If that rejects the
 // request, the upstream never gets the end of the field.
 //
-// The transport's goroutine reads the upload, and so does this work. That is safe only while the
-// request's own goroutine waits for the upstream's response:
+// The second decision runs in the transport's goroutine, which reads the upload. That is safe only
+// while the request's own goroutine waits for the upstream's response:
 //
 //	before and after that wait  the field ends the upload with errLateMethod
 //	during the wait             revise replaces the bill, and keeps the new match and decision aside
@@ -80,8 +80,8 @@ func (r *revision) revise(methods override.Methods) error {
 	return errRejected
 }
 
-// countUpload counts a denied request as one, like a rejected request. Otherwise a client could send
-// the upstream any number of uploads.
+// countUpload takes one unit for a denied request, because its upload has reached the upstream.
+// Otherwise a client could send the upstream any number of uploads.
 func (r *revision) countUpload(in *request) {
 	limits := route.OneUnit(&r.match.caller.Caller)
 	req := callFor(&limits, in.rules)

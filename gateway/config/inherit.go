@@ -18,9 +18,10 @@ import (
 // A heritableField is a field of a route that other routes can inherit.
 type heritableField struct {
 	name string
-	// appliesTo reports whether a route can have the field. It sees the fields above this one.
+	// appliesTo reports whether a route can have the field. Fields earlier in
+	// heritableFields have been inherited by then.
 	appliesTo func(r *route.Rule) bool
-	// copy returns false if the value is that of a route without the field, as with meters: {}.
+	// copy copies the field. It returns false if the value is the default, as with meters: {}.
 	copy func(to, from *route.Rule) bool
 }
 
@@ -67,8 +68,8 @@ func copyCost(to, from *route.Rule) bool {
 	return to.Cost > 1 || to.MetersOnly
 }
 
-// copyAlso gives the route a count of its own where an entry has route in by. A path variable keeps its
-// place in the path, so the route's pattern need not name it.
+// copyAlso gives the entries the inheriting route's pattern, so that "by: [route]" counts that route
+// separately. Path variables are read by position, so that pattern need not name them.
 func copyAlso(to, from *route.Rule) bool {
 	hasEntries := copyList(&to.Also, from.Also)
 	for i := range to.Also {
@@ -111,7 +112,8 @@ func (d routeDecoder) inherit(routes []writtenRoute, i int, covering []int) rout
 	return r
 }
 
-// dropped returns the names of the meters, and the tiers of the entries, that r doesn't count in.
+// dropped takes the meters and the also entries of the routes that cover r, and returns the names of
+// the meters and tiers that r doesn't count in.
 func dropped(r *route.Rule, meters map[string]uint32, entries []route.Also) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(meters)) {
 		if isCounted(r) && !slices.Contains(r.MeterNames(), name) {
@@ -137,11 +139,11 @@ func (c validator) unlistedPathProblems() []problem {
 		"or {pattern: /} to leave them uncounted", c.Routes[i].API, c.Routes[i].Usage)}}
 }
 
-// routeField matches the path of a route or of something in it, and captures its index, its field and the rest.
+// routeField splits a problem's path, such as routes[2].tiers[0], into "2", "tiers" and "[0]".
 var routeField = regexp.MustCompile(`^routes\[(\d+)\]\.?(\w*)(.*)`)
 
-// explainInherited returns the problems of routes without those that a route has merely inherited.
-// If a problem may come from an inherited field, its text says where that field is.
+// explainInherited removes the problems that only repeat one of a covering route. If another problem
+// may come from an inherited field, it adds which route that field comes from.
 func (c *Config) explainInherited(found []problem) (explained []problem) {
 	type place struct{ pattern, field, text string }
 	reported := map[place]bool{}

@@ -10,8 +10,7 @@ import (
 	"github.com/overten/sluice/gateway/route"
 )
 
-// This file has the settings errors and host, which say how much of the gateway shows in the requests
-// and responses that it forwards.
+// This file reads the settings "errors" and "host", and chooses their defaults.
 
 // errors returns the value of a field errors, or "" if f is absent.
 func (d *decoder) errors(f field) route.Errors {

@@ -85,8 +85,8 @@ func (a *Also) YieldsTo(tier string, ownLimits bool) bool {
 	return (tier != a.Tier || ownLimits) && a.ReadsAddress() && !slices.ContainsFunc(a.By, isOther)
 }
 
-// readingPath returns r for a request whose path has matched it in another reading than the written one.
-// Path variables then have their values from that reading.
+// readingPath returns a rule like r that reads its path variables from path, which is another reading
+// of the request's path.
 func (r *Rule) readingPath(path string) *Rule {
 	if len(r.Also) == 0 {
 		return r

@@ -50,7 +50,7 @@ func isWellFormed(method, path string) bool {
 		strings.HasPrefix(path, "/") && !strings.Contains(path, "%00")
 }
 
-// addReadings adds the rules for all methods and paths to written, those of the request as it is written.
+// addReadings returns the strictest of the rule written and the rules for each pair of a method and a path.
 func (t *Table) addReadings(written *Rule, methods, paths []string) (*Rule, bool) {
 	all := written
 	for i, path := range paths {
@@ -74,7 +74,7 @@ func (t *Table) addReadings(written *Rule, methods, paths []string) (*Rule, bool
 	return all, true
 }
 
-// Diverts reports whether r would have another route with one of the methods than with its own.
+// Diverts reports whether changing r's method to one of methods would change its route.
 func (t *Table) Diverts(r *http.Request, methods override.Methods) bool {
 	paths, _ := pathmatch.Readings(nil, r.URL.EscapedPath())
 	for _, path := range paths {
@@ -88,7 +88,7 @@ func (t *Table) Diverts(r *http.Request, methods override.Methods) bool {
 	return false
 }
 
-// tellApart returns the methods in a new list, with otherMethod for those that no pattern names.
+// tellApart returns methods as a new list. Those that no pattern names all become otherMethod.
 func (t *Table) tellApart(methods override.Methods) []string {
 	isUnnamed := func(name string) bool { return !slices.Contains(t.methods, name) }
 	return slices.DeleteFunc(slices.Clone(t.methods), func(method string) bool {

@@ -86,7 +86,8 @@ func (m *multipart) endPart(found *Methods) {
 	case !fieldName.Match(header) && !fieldName.MatchString(unescaped.Replace(string(header))):
 	case !hasHeader || unusualHeader.Match(header):
 		found.Any = true
-	case m.tooLong: // a file whose name looks like the field's, unless its header has taken the room
+	case m.tooLong:
+		// A long value is no method. But a very long header may have pushed a short value out of m.part.
 		found.Any = found.Any || len(value) < maxPart/2
 	default:
 		found.add(string(value))

@@ -20,7 +20,7 @@ func Covering(texts []string) [][]int {
 			}
 		}
 	}
-	// A pattern is covered by more patterns than any of those that cover it.
+	// Of two patterns that cover a third, the more specific one has the longer list of its own.
 	for _, covering := range all {
 		slices.SortFunc(covering, func(a, b int) int {
 			return cmp.Or(cmp.Compare(len(all[b]), len(all[a])), cmp.Compare(texts[a], texts[b]))

@@ -9,7 +9,7 @@ from .client import Sluice
 from .contract import Refusal
 from .decision import check_meters
 from .errors import LimitReached, SluiceError
-from .estimate import is_applications_own, is_model_path
+from .estimate import is_model_path, is_ordinary_post
 from .events import Event
 from .http import Headers, Request, RequestKeys, add_headers, note_count
 from .json_values import MAX_BODY, parse_json
@@ -67,7 +67,7 @@ class UsageMiddleware(SluiceMiddleware):
             body, receive = await self._uploads.read_ahead(receive)
         except SluiceError as error:
             return await send_refusal(self._rules.refusal(error, question.request_id), scope, send)
-        if self._calls_model is None and is_applications_own(request.path, body):
+        if self._calls_model is None and is_ordinary_post(request.path, body):
             return await super()._limit(request, scope, receive, send)
         arguments = {**question.arguments(), **self._options, "path": request.path}
         del arguments["explain"]

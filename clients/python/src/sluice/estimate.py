@@ -111,8 +111,8 @@ def is_model_path(path: str) -> bool:
     return _plain_path(path).endswith(_MODEL_PATHS)
 
 
-def is_applications_own(path: str, body: object) -> bool:
-    """Reports whether a POST only shares its path's ending with a model call, as one to /tickets/7/messages may."""
+def is_ordinary_post(path: str, body: object) -> bool:
+    """Reports whether a POST to a path such as /tickets/7/messages has a JSON body that no model call could have."""
     fields = as_object(body)
     if fields is None or not _COMMON_ENDING.search(_plain_path(path)):
         return False

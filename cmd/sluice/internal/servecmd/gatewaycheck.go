@@ -196,7 +196,8 @@ func printKeyRules(w io.Writer, c *config.Config) {
 	}
 }
 
-// printAddressRule says what requests without a key count against, if there is a route for them.
+// printAddressRule prints the tier of requests without an API key, and the meters of public routes that
+// this tier lacks. It prints nothing if no public route is counted.
 func printAddressRule(w io.Writer, c *config.Config) {
 	anonymous, _ := c.AnonymousTier() // c is valid
 	var isUsed bool
