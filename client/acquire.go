@@ -50,6 +50,9 @@ type AcquireRequest struct {
 	// that the tier may have no runs. Without Meters, Cost(0) is refused. Lease.Settle says later what the work really
 	// cost.
 	WithoutSlot bool
+	// Explain asks for the Windows of Grant.Decision and of its meters. It has no effect without
+	// RequestCost or Meters. Nodes of version 0.6.0 ignore it.
+	Explain bool `json:",omitzero"`
 	// Organization as in CheckRequest. RunID stays unique within Key.
 	Organization string `json:",omitzero"`
 	// Quota as in CheckRequest.
