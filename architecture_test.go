@@ -73,6 +73,7 @@ var pure = map[string]string{
 	"limiter":                   "./ net log os context math/rand crypto/rand google.golang.org",
 	"cluster/ownership":         "./cluster/peer ./cluster/gossip net log os sync context google.golang.org",
 	"cluster/internal/sickness": "net log os sync",
+	"internal/web/httpvalue":    "log os sync context",
 	"customer/account":          "net log os sync",
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/internal/web/httptext"
+	"github.com/overten/sluice/internal/web/httpvalue"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -98,7 +99,9 @@ func (r *rules) removeKeySources(out *http.Request) {
 			httptext.DeleteHeader(out.Header, s.Name)
 		}
 		if s.Kind == keysource.Query {
-			removeParameters(out.URL, func(pair string) bool { return len(slices.Collect(httptext.QueryValues(pair, s.Name))) > 0 })
+			removeParameters(out.URL, func(pair string) bool {
+				return len(slices.Collect((&httpvalue.Request{Query: pair}).Values(httpvalue.InQuery, s.Name))) > 0
+			})
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/overten/sluice/gateway/route/pathmatch"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/internal/web/httptext"
+	"github.com/overten/sluice/internal/web/httpvalue"
 	"github.com/overten/sluice/limiter/keyname"
 )
 
@@ -79,7 +80,7 @@ func (d alsoDecoder) part(f field) route.Part {
 		d.Report(f, forms+": give each its own entry")
 	case p.Kind == route.ByHeader && !httptext.IsToken(p.Name):
 		d.Report(f, "must be the name of a header, such as X-User")
-	case p.Kind == route.ByQuery && !httptext.IsParameterName(p.Name):
+	case p.Kind == route.ByQuery && !httpvalue.IsName(p.Name):
 		d.Report(f, "must be the name of a query parameter, such as email")
 	case p.Kind == route.ByPath:
 		p.Variable = d.variable(f, p.Name)

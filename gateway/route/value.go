@@ -2,11 +2,10 @@ package route
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/internal/web/httptext"
+	"github.com/overten/sluice/internal/web/httpvalue"
 )
 
 // A target is one reading of a request's path and query, with their escapes.
@@ -30,33 +29,30 @@ func queryReadings(list []string, query string) []string {
 // valueIn returns the value of a header, a query parameter or a path variable, or "" if there is none. It
 // returns false if the value is malformed, or if the request has several that contradict each other.
 func (p Part) valueIn(req *http.Request, t target) (value string, ok bool) {
-	var values []string
+	from := httpvalue.Request{Header: req.Header, Query: t.query}
 	switch {
 	case p.Kind == ByPath:
-		values = []string{p.Variable.In(t.path)}
-	case p.Kind == ByQuery:
-		for raw := range httptext.QueryValues(t.query, p.Name) {
-			decoded, err := url.QueryUnescape(raw)
-			if err != nil {
-				return "", false
-			}
-			values = append(values, decoded)
-		}
-	case strings.EqualFold(p.Name, "Host"): // net/http keeps it apart from the other headers
-		values = []string{strings.ToLower(req.Host)}
-	default:
-		values = slices.Collect(httptext.HeaderValues(req.Header, p.Name))
+		from.Path = []string{p.Variable.In(t.path)}
+	case p.Kind == ByHeader && strings.EqualFold(p.Name, "Host"): // net/http keeps it apart from the other headers
+		return p.canonical(strings.ToLower(req.Host)), true
 	}
-	for i, v := range values {
-		if v = strings.TrimSpace(v); p.Normalize {
-			v = p.normalized(v)
-		}
-		if i > 0 && v != value {
+	found := false
+	for v := range from.Values(httpvalue.Place(p.Kind), p.Name) {
+		text, ok := v.Text()
+		if text = p.canonical(text); !ok || found && text != value {
 			return "", false
 		}
-		value = v
+		value, found = text, true
 	}
 	return value, true
+}
+
+// canonical returns the form in which values are compared.
+func (p Part) canonical(value string) string {
+	if value = strings.TrimSpace(value); p.Normalize {
+		return p.normalized(value)
+	}
+	return value
 }
 
 // normalized returns value in lowercase, without a format suffix if it is in the path, and without its

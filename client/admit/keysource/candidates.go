@@ -2,12 +2,10 @@ package keysource
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"unicode"
 
-	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/keyname"
 )
@@ -73,20 +71,17 @@ func (s Source) candidates(r Request, prefixes []string) (keys []Key) {
 
 // readableValues is like appendValues, but doesn't stop at a repeated or malformed value.
 func (s Source) readableValues(r Request) (values []string) {
-	switch {
-	case s.readsAuthorization():
+	if s.readsAuthorization() {
 		for _, header := range r.Header["Authorization"] {
 			value, _ := s.authorization(header)
 			values = append(values, value)
 		}
-	case s.Kind == Header:
-		values = slices.Collect(httptext.HeaderValues(r.Header, s.Name))
-	case s.Kind == Query:
-		for raw := range httptext.QueryValues(r.RawQuery, s.Name) {
-			raw, _, _ = strings.Cut(raw, "#")
-			if value, err := url.PathUnescape(raw); err == nil {
-				values = append(values, value)
-			}
+		return values
+	}
+	for v := range r.places().Values(s.place(), s.Name) {
+		v, _ = v.BeforeFragment()
+		if value, ok := v.Word(); ok {
+			values = append(values, value)
 		}
 	}
 	return values

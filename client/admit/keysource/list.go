@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/internal/web/httptext"
+	"github.com/overten/sluice/internal/web/httpvalue"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/keyname"
 )
@@ -20,7 +21,13 @@ const MaxSources = 16
 type Request struct {
 	Header   http.Header
 	RawQuery string
+	Path     []string // the decoded values of the variables that the sources name
+	Form     httpvalue.Body
 	Trusted  bool // it comes from a trusted proxy
+}
+
+func (r *Request) places() *httpvalue.Request {
+	return &httpvalue.Request{Header: r.Header, Path: r.Path, Query: r.RawQuery, Body: r.Form}
 }
 
 // A Key is the API key of a request.
@@ -60,7 +67,7 @@ func (l List) clientsKey(r Request, prefixes []string) (key string, ok bool) {
 // values returns what the client has sent in all sources. It returns false if a source is malformed.
 func (l List) values(r Request) (values []string, ok bool) {
 	for _, s := range l {
-		if values, ok = s.appendValues(values, r.Header, r.RawQuery); !ok {
+		if values, ok = s.appendValues(values, r.places()); !ok {
 			return nil, false
 		}
 	}
@@ -96,9 +103,11 @@ func (l List) proxysID(r Request) (id string, ok bool) {
 // key or not. None of it may reach a log, and neither may [contract.Credentials].
 func (l List) Secrets(r Request) (secrets []string) {
 	for _, s := range l {
-		values, _ := s.appendValues(nil, r.Header, r.RawQuery)
-		if s.Kind == Query {
-			values = slices.AppendSeq(values, httptext.QueryValues(r.RawQuery, s.Name))
+		values, _ := s.appendValues(nil, r.places())
+		if s.Kind == Query || s.Kind == Form {
+			for v := range r.places().Values(s.place(), s.Name) {
+				values = append(values, v.Raw)
+			}
 		}
 		for _, value := range values {
 			secrets = append(secrets, strings.Fields(value)...)
@@ -113,6 +122,16 @@ func (l List) Has(kinds ...Kind) bool {
 	return slices.ContainsFunc(l, func(s Source) bool { return slices.Contains(kinds, s.Kind) })
 }
 
+// Names returns the names of the sources of one kind.
+func (l List) Names(kind Kind) (names []string) {
+	for _, s := range l {
+		if s.Kind == kind {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // Vary returns the names of the headers that may have a key, as a list for the header Vary.
 func (l List) Vary() string {
 	if len(l) == 0 {
@@ -124,7 +143,7 @@ func (l List) Vary() string {
 		if s.readsAuthorization() {
 			name = "Authorization"
 		}
-		if s.Kind != Query && !slices.Contains(names, name) {
+		if s.Kind != Query && s.Kind != Path && s.Kind != Form && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

@@ -3,22 +3,21 @@
 package keysource
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/overten/sluice/internal/web/httptext"
+	"github.com/overten/sluice/internal/web/httpvalue"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 // A Source is one place where a request may have its API key.
 type Source struct {
 	Kind Kind
-	Name string // of the scheme, the header or the query parameter
+	Name string // of the scheme, the header, the parameter, the path variable or the field
 }
 
 // A Kind says what sort of place a Source is.
@@ -32,6 +31,8 @@ const (
 	Header
 	Query
 	TrustedHeader // a header in which a trusted proxy names the customer
+	Path          // a variable of the route's pattern
+	Form          // a field of a URL-encoded form
 )
 
 // Bearer is the source of a bearer token.
@@ -47,8 +48,24 @@ func (s Source) String() string {
 	case s.Kind == BasicPassword:
 		return "{basic: password}"
 	}
-	field := map[Kind]string{Scheme: "scheme", Header: "header", Query: "query", TrustedHeader: "trusted_header"}[s.Kind]
-	return fmt.Sprintf("{%s: %s}", field, s.Name)
+	field := map[Kind]string{Scheme: "scheme", TrustedHeader: "trusted_header"}[s.Kind]
+	return fmt.Sprintf("{%s: %s}", cmp.Or(field, string(s.place())), s.Name)
+}
+
+// place returns where a client sends the value of s, or "" if it is only a part of a header or comes from a proxy.
+func (s Source) place() httpvalue.Place {
+	switch s.Kind {
+	case Header:
+		return httpvalue.InHeader
+	case Query:
+		return httpvalue.InQuery
+	case Path:
+		return httpvalue.InPath
+	case Form:
+		return httpvalue.InBody
+	default:
+		return ""
+	}
 }
 
 // reservedHeaders can't carry a key, because HTTP needs them or their values are logged.
@@ -63,14 +80,16 @@ var reservedHeaders = httptext.HeaderSet{
 // Check returns an error if s can't work. The error doesn't repeat the name, which may be a key by mistake.
 func (s Source) Check() error {
 	switch isHeader := s.Kind == Header || s.Kind == TrustedHeader; {
-	case s.Kind < Scheme || s.Kind > TrustedHeader:
+	case s.Kind < Scheme || s.Kind > Form:
 		return errors.New("names no source")
 	case s.Kind == Scheme && !httptext.IsToken(s.Name):
 		return errors.New("must be the one word in front of the key in the Authorization header, such as Token")
 	case s.Kind == Scheme && strings.EqualFold(s.Name, "Basic"):
 		return errors.New("the scheme Basic is encoded: use the source for basic authentication instead")
-	case s.Kind == Query && !httptext.IsParameterName(s.Name):
+	case s.Kind == Query && !httpvalue.IsName(s.Name):
 		return errors.New("must be the name of a query parameter, such as api_key")
+	case s.Kind == Form && !httpvalue.IsName(s.Name):
+		return errors.New("must be the name of a form field, such as api_key")
 	case isHeader && !httptext.IsToken(s.Name):
 		return errors.New("must be the name of a header, such as X-Auth-Token")
 	case isHeader && reservedHeaders.Has(httptext.PlainName(s.Name)):
@@ -87,22 +106,17 @@ func (s Source) readsAuthorization() bool {
 
 // appendValues appends what a client has sent in the place of s, decoded. It returns false if that is
 // malformed, so that an upstream might read another key from it.
-func (s Source) appendValues(values []string, h http.Header, rawQuery string) (_ []string, ok bool) {
-	switch {
-	case s.readsAuthorization():
-		value, ok := s.authorization(h.Get("Authorization"))
-		return append(values, value), ok && len(h["Authorization"]) <= 1
-	case s.Kind == Header:
-		return slices.AppendSeq(values, httptext.HeaderValues(h, s.Name)), true
-	case s.Kind == Query:
-		for raw := range httptext.QueryValues(rawQuery, s.Name) {
-			// Keys have no spaces, so a plus is one that the client has not escaped.
-			value, err := url.PathUnescape(raw)
-			if err != nil || strings.Contains(raw, "#") { // for some upstreams the query ends there
-				return values, false
-			}
-			values = append(values, value)
+func (s Source) appendValues(values []string, r *httpvalue.Request) (_ []string, ok bool) {
+	if s.readsAuthorization() {
+		value, ok := s.authorization(r.Header.Get("Authorization"))
+		return append(values, value), ok && len(r.Header["Authorization"]) <= 1
+	}
+	for v := range r.Values(s.place(), s.Name) {
+		value, ok := v.Word()
+		if _, differs := v.BeforeFragment(); !ok || differs {
+			return values, false
 		}
+		values = append(values, value)
 	}
 	return values, true
 }

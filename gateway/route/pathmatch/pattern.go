@@ -20,6 +20,7 @@ type pattern struct {
 	segments []segment
 	ending   ending
 	options  Options
+	keys     []Variable // those that have an API key
 }
 
 // parse parses a valid pattern without a host.

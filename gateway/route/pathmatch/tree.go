@@ -22,12 +22,14 @@ type Options struct {
 	ID int
 	// NeedsSlash makes /docs a respelling of the pattern /docs/. Otherwise it matches as it is written.
 	NeedsSlash bool
+	// Keys are the names of the variables that have an API key.
+	Keys []string
 }
 
-// Add adds a pattern. It must have no host, and an http.ServeMux must accept it together with the
-// earlier ones.
+// Add adds a pattern. It must have no host, and an http.ServeMux must accept it together with each
+// earlier one, unless [KeyMeetsLiteral] is true of the two.
 func (t *Tree) Add(text string, options Options) {
-	p, n := parse(text), &t.root
+	p, n := parseWithKeys(text, options.Keys), &t.root
 	p.options = options
 	for _, s := range p.segments {
 		n = n.child(s)
@@ -72,7 +74,8 @@ func (c Candidate) hides(other Candidate) bool {
 		return false
 	}
 	if !other.pattern.pathWithin(c.pattern) {
-		return true
+		// If one has the narrower path and the other the narrower method, neither is more specific.
+		return !other.pattern.hasFewerMethods(c.pattern) || !other.pattern.keyMeetsLiteral(c.pattern)
 	}
 	// The patterns have the same shape. If they are spelled differently, the upstream has both endpoints.
 	return (c.Spelling^other.Spelling)&^BareRoot != 0 || c.pattern.hasFewerMethods(other.pattern)

@@ -21,6 +21,9 @@ func Variables(pattern string) (all []Variable) {
 	return all
 }
 
+// IsSegment reports whether the variable stands for exactly one segment.
+func (v Variable) IsSegment() bool { return !v.rest }
+
 // In returns the variable's value in a path that has its escapes, and matches the pattern in some
 // spelling. Needless escapes, and doubled or final slashes, don't change the value.
 func (v Variable) In(path string) string {

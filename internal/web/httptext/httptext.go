@@ -1,4 +1,4 @@
-// Package httptext checks the text of HTTP headers, and finds headers and query parameters as upstreams do.
+// Package httptext checks the text of HTTP headers, and finds headers as upstreams do.
 package httptext
 
 import (

@@ -3,7 +3,6 @@ package httptext
 import (
 	"iter"
 	"net/http"
-	"net/url"
 	"strings"
 )
 
@@ -53,24 +52,4 @@ func DeleteHeader(h http.Header, name string) {
 			delete(h, spelling)
 		}
 	}
-}
-
-// QueryValues yields the values of a query parameter in all spellings of its name, with their escapes.
-// A semicolon ends a parameter too, as it does for some upstreams.
-func QueryValues(rawQuery, name string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for pair := range strings.FieldsFuncSeq(rawQuery, func(c rune) bool { return c == '&' || c == ';' }) {
-			escaped, value, _ := strings.Cut(pair, "=")
-			if spelling, _ := url.QueryUnescape(escaped); SameName(spelling, name) && !yield(value) {
-				return
-			}
-		}
-	}
-}
-
-// IsParameterName reports whether name is a usual name of a query parameter, such as api_key or filter[id].
-func IsParameterName(name string) bool {
-	return name != "" && !strings.ContainsFunc(name, func(c rune) bool {
-		return Unprintable(c) || strings.ContainsRune(" &;=?#%+", c)
-	})
 }
