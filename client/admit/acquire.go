@@ -79,10 +79,11 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 		return v, nil
 	}
 	if all.Granted {
-		return v, &Ticket{
+		v.ticket = &Ticket{
 			ctx: ctx, also: req.Also, checks: checks, grants: all.Each,
 			reserves: req.reserves(), charge: req.Charge, onlyForCharge: !req.Run && !req.reserves(),
 		}
+		return v, v.ticket
 	}
 	for _, one := range all.Each {
 		v.each = append(v.each, one.Decision)
@@ -97,7 +98,7 @@ func acquireAll(ctx context.Context, l Limiter, req *Request, amounts []ask) (cl
 		runs[i] = client.AcquireRequest{
 			Key: c.Key, Tier: c.Tier, Limits: c.Limits, Organization: c.Organization, Quota: c.Quota, RunID: id, NoJoin: true, TTL: req.TTL,
 			RequestCost: c.Cost, Meters: req.Lockout.watch(c.Meters), Estimates: new(req.estimates(i)), CustomersOnly: c.CustomersOnly,
-			WithoutSlot: !req.Run || slices.Contains(req.WithoutSlot, i-1),
+			WithoutSlot: !req.Run || slices.Contains(req.WithoutSlot, i-1), Explain: c.Explain,
 			// A worker's settlement counts for both leases of a pair, so both must have the same units.
 			PairLease: i > 0 && req.Also[i-1].Cost == nil && req.hasRequestMeters(i),
 		}

@@ -39,6 +39,7 @@ type Request struct {
 	Organization  string
 	Quota         string // as in client.CheckRequest
 	CustomersOnly bool   // as in client.CheckRequest
+	Explain       bool   // as in client.CheckRequest, for all of its keys
 
 	Cost   uint32
 	Meters client.Meters
@@ -111,7 +112,7 @@ func hasEnded(ctx context.Context) bool {
 func (r *Request) own() client.CheckRequest {
 	return client.CheckRequest{
 		Key: r.Key, Tier: r.Tier, Organization: r.Organization, Quota: r.Quota, Cost: new(min(r.Cost, MaxCost)), Meters: r.Meters,
-		CustomersOnly: r.CustomersOnly,
+		CustomersOnly: r.CustomersOnly, Explain: r.Explain,
 	}
 }
 
@@ -120,7 +121,7 @@ func (r *Request) checks() []client.CheckRequest {
 	own := r.own()
 	checks := append(make([]client.CheckRequest, 0, 1+len(r.Also)), own)
 	for _, c := range r.Also {
-		c.Cost, c.Meters = cmp.Or(c.Cost, own.Cost), cmp.Or(c.Meters, own.Meters)
+		c.Cost, c.Meters, c.Explain = cmp.Or(c.Cost, own.Cost), cmp.Or(c.Meters, own.Meters), c.Explain || r.Explain
 		checks = append(checks, c)
 	}
 	return checks

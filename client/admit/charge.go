@@ -18,19 +18,13 @@ type Charge struct {
 	uncounted bool // the key has a shadow tier, and the request would have been denied
 }
 
-// Charges returns what a request was charged when Admit returned v and t: for its own key, and then
+// Charges returns what a request was charged when Admit returned v: for its own key, and then
 // for each further one. It returns nil if the request was denied or not decided.
-func (v *Verdict) Charges(t *Ticket) (all []Charge) {
+func (v *Verdict) Charges() (all []Charge) {
 	if !v.Allowed || !v.Decided || v.Err != nil {
 		return nil
 	}
 	checks, each := v.decisions()
-	if t != nil {
-		each = nil
-		for _, g := range t.grants {
-			each = append(each, g.Decision)
-		}
-	}
 	for i, d := range each {
 		cost := *checks[i].Cost
 		c := Charge{Units: map[string]uint32{contract.Requests: cost}, uncounted: d.Shadow && v.WouldDeny != nil}
@@ -47,12 +41,19 @@ func (v *Verdict) Charges(t *Ticket) (all []Charge) {
 	return all
 }
 
-// decisions returns what was asked of each key and, unless a lease was granted, the decision about each.
+// decisions returns what was asked of each key and the decision about each. The caller must not change them.
 func (v *Verdict) decisions() ([]client.CheckRequest, []client.Decision) {
 	if v.checks == nil {
 		return []client.CheckRequest{{Cost: new(v.cost), Meters: v.meters}}, []client.Decision{v.Decision}
 	}
-	return v.checks, v.each
+	if v.ticket == nil {
+		return v.checks, v.each
+	}
+	each := make([]client.Decision, len(v.ticket.grants))
+	for i := range each {
+		each[i] = v.ticket.grants[i].Decision
+	}
+	return v.checks, each
 }
 
 // Amend updates charges, the result of Charges, after Settle has been called with status and has
@@ -75,13 +76,8 @@ func (t *Ticket) Amend(charges []Charge, status int, err error) (confirmed bool)
 		if c.uncounted {
 			continue
 		}
-		if t.cost != nil && (i == 0 || t.also[i-1].Cost == nil) {
-			c.Units[contract.Requests] = *t.cost
-		}
-		for name, units := range t.used {
-			if _, named := c.Units[name]; named && (i == 0 || t.also[i-1].Meters == client.Meters{}) {
-				c.Units[name] = units
-			}
+		for unit, reserved := range c.Units {
+			c.Units[unit] = t.settlement().of(i, unit, reserved)
 		}
 	}
 	return err == nil

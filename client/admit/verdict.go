@@ -36,6 +36,7 @@ type Verdict struct {
 	cost   uint32
 	meters client.Meters
 	tokens Reservations
+	ticket *Ticket // if leases were granted; it has the decisions then
 
 	slots       uint32 // the concurrency limit of the key that denies the request, or would deny it
 	shadowLimit uint32 // the request limit of the key that would deny it; 0: that of Decision

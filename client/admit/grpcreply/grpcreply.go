@@ -72,6 +72,9 @@ func IsFailure(h http.Header) bool {
 	return status != "" && status != "0"
 }
 
+// IsExhausted reports whether h has the status RESOURCE_EXHAUSTED, which is gRPC's 429.
+func IsExhausted(h http.Header) bool { return h.Get(HeaderStatus) == "8" }
+
 // WriteError sends e as the whole response to a call. It takes the wait from Retry-After, if the caller
 // has set that header.
 func (p Protocol) WriteError(w http.ResponseWriter, e contract.Error) {
