@@ -77,11 +77,15 @@ trusted_proxies: []
 # on any origin can read the gateway's errors, but preflights need a public route or a
 # key in their query.
 
-# Your own error messages. Name each entry after an error code in contract.md:
+# Your own headers, and your own statuses and bodies for the gateway's errors. See responses.md:
+#     responses:
+#       - headers: {Requests-Left: "${remaining}"}
+#       - when: {reason: rate_limited}
+#         status: 402
+#         body: '{"error": "You have used all ${limit} requests"}'
+# To change only the text of an error, name its code from contract.md in `refusals`:
 #     refusals:
 #       rate_limit_exceeded: {message: "Too many requests. Larger plans: https://example.com/plans"}
-# To replace the whole response body, use `body` instead of `message`. You can set the
-# body's content type with `type`.
 
 # Clients get the upstream's own error responses, except for the bodies of 5xx responses,
 # which may contain secrets. That is:
@@ -139,6 +143,8 @@ routes:
   - {pattern: GET /health, public: true, unlimited: true}
   # Let customers see how much of their limits they have used:
   #     - {pattern: GET /v1/usage, show: usage}
+  # Or show that in your own format:
+  #     - {pattern: GET /v1/balance, respond: {body: '{"left": ${remaining}}'}}
   # Limit each item of each customer too, with the limits of the tier `item`:
   #     - {pattern: "PUT /items/{id}", also: [{tier: item, by: [customer, {path: id}]}]}
   # Restrict a route to certain tiers. The policy must have `keys` or `key_lookup`,

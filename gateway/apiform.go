@@ -10,7 +10,6 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/admit"
-	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/tokens"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter"
@@ -20,9 +19,8 @@ import (
 // A foreignAPI presents the errors and limits of one request as the clients of OpenAI or Anthropic
 // expect them, instead of in the contract's format.
 type foreignAPI struct {
-	rule     *route.Rule
-	tiers    [2]*limiter.Tier // of the key and its organization; nil if unknown
-	refusals map[contract.Code]config.Refusal
+	rule  *route.Rule
+	tiers [2]*limiter.Tier // of the key and its organization; nil if unknown
 
 	model      tokens.ModelMeters
 	weighted   bool   // the units of rule.Usage are not plain tokens
@@ -30,11 +28,11 @@ type foreignAPI struct {
 }
 
 // foreignAPIOf returns the API of the request's route, or nil if the route has none.
-func foreignAPIOf(m *match, refusals map[contract.Code]config.Refusal) *foreignAPI {
+func foreignAPIOf(m *match) *foreignAPI {
 	if m.rule.API == "" {
 		return nil
 	}
-	f := &foreignAPI{rule: m.rule, refusals: refusals}
+	f := &foreignAPI{rule: m.rule}
 	if c := &m.caller; !c.standIn {
 		f.tiers = [...]*limiter.Tier{c.Tier, c.Shared.Tier}
 	}
@@ -45,9 +43,9 @@ func foreignAPIOf(m *match, refusals map[contract.Code]config.Refusal) *foreignA
 func between(least, most time.Duration) time.Duration { return least + rand.N(most-least) }
 
 // writeError writes e to w, and returns the status that it has written. That is status, except that the
-// error of the sync ceiling gets 504. The configuration's Refusals may replace the message.
+// error of the sync ceiling gets 504. message replaces that of e, unless it is empty.
 // awaitsLookup says that e only tells the client to retry after its key's lookup.
-func (f *foreignAPI) writeError(w http.ResponseWriter, e contract.Error, status int, awaitsLookup bool) int {
+func (f *foreignAPI) writeError(w http.ResponseWriter, e contract.Error, status int, message string, awaitsLookup bool) int {
 	if e.Code == contract.SyncTimeoutUpgradeAsync { // clients repeat a 408, and the model would work in vain again
 		status, e.Message = http.StatusGatewayTimeout, "The model did not begin its answer in time. Please ask for a stream, or for a shorter answer."
 		w.Header().Set(contract.HeaderShouldRetry, "false")
@@ -55,19 +53,10 @@ func (f *foreignAPI) writeError(w http.ResponseWriter, e contract.Error, status 
 	if e.Code == contract.ServiceUnavailable && !awaitsLookup { // the contract's words name a longer wait than retryAfter
 		e.Message = "The service is at capacity or under maintenance. Please try again shortly."
 	}
-	message := cmp.Or(f.refusals[e.Code].Message, e.Body().Message)
-	body := f.rule.API.ErrorBody(status, string(e.Code), f.deniedUnit, message)
+	body := f.rule.API.ErrorBody(status, string(e.Code), f.deniedUnit, cmp.Or(message, e.Body().Message))
 	contract.WriteErrorBody(withStatus{w, status}, e, "application/json", body)
 	return status
 }
-
-// withStatus writes its own status in place of the one that it is given.
-type withStatus struct {
-	http.ResponseWriter
-	status int
-}
-
-func (w withStatus) WriteHeader(int) { w.ResponseWriter.WriteHeader(w.status) }
 
 // retryAfter returns a random 1 to 10 s for service_unavailable, and for rate_limit_exceeded if wait
 // is 0. Otherwise it returns wait.

@@ -17,7 +17,7 @@ type decision struct {
 	asked     bool // the verdict is about the request's own limits, and comes from the nodes or stands in for theirs
 	undecided bool // the nodes were asked, and did not decide
 
-	// For the access log.
+	// For the access log and for templates.
 	wouldDeny             *client.WouldDeny
 	deniedBy, wouldDenyBy *denial
 }
@@ -47,6 +47,7 @@ type inquiry struct {
 // their lookup rejects, blocked addresses, what a plan doesn't include, unlimited routes and preflights.
 func (q *inquiry) decide() admit.Verdict {
 	req, c, rules := q.limiterRequest(), &q.caller, q.in.rules
+	req.Explain = q.needsEveryWindow(&req)
 	switch denial := c.lookupDenial(); {
 	case denial != client.NotDenied:
 		c.shareSuspension(q.in)
@@ -115,7 +116,7 @@ func (q *inquiry) interpret(req *admit.Request, verdict admit.Verdict) admit.Ver
 // conclude makes verdict the result.
 func (q *inquiry) conclude(verdict *admit.Verdict) {
 	q.result.verdict = *verdict
-	if q.in.gateway.accessLog != nil {
+	if q.in.gateway.accessLog != nil || len(q.in.rules.Responses) > 0 {
 		q.result.deniedBy, q.result.wouldDenyBy = q.describeDenial(q.in.rules, verdict)
 	}
 }
@@ -133,7 +134,7 @@ func (q *inquiry) limiterRequest() admit.Request {
 	req.Charge = rules.Charge
 	if q.inspector != nil {
 		req = q.inspector.reserve(req)
-	} else if !req.NeedsLease() && (q.provisional || q.in.gateway.upstreamFails.Load()) { // a plain check can't be refunded
+	} else if !req.NeedsLease() && q.rule.Respond == nil && (q.provisional || q.in.gateway.upstreamFails.Load()) { // a plain check can't be refunded
 		req.Reserve, q.bill.precaution = true, true
 	}
 	for i := range q.limits.Items {

@@ -123,7 +123,7 @@ func (f *forwarding) dropPreflightBody(res *http.Response) {
 func (r *rules) preflightRoute(req *http.Request) *route.Rule {
 	asked, _ := r.routes.Match(&http.Request{Method: req.Header.Get("Access-Control-Request-Method"), URL: req.URL}, override.Methods{})
 	switch {
-	case asked.ShowUsage:
+	case asked.Respond != nil:
 		return asked
 	case asked.Host != "" || asked.Errors != "":
 		return &route.Rule{Host: asked.Host, Errors: asked.Errors}

@@ -225,12 +225,11 @@ func TestOwnRefusals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{
 			config: func(c *config.Config) {
-				c.Refusals = map[contract.Code]config.Refusal{
-					contract.InvalidAPIKey: {Message: "Get a key at https://example.com"},
-					contract.Forbidden:     {Body: `{"status":403}`, Type: "application/problem+json"},
-					contract.NotFound:      {Body: `{"errors":[]}`},
-					contract.Gone:          {Body: "It is gone."},
-				}
+				c.Responses = refusals(t, `{
+  invalid_api_key: {message: "Get a key at https://example.com"},
+  forbidden: {body: '{"status":403}', type: application/problem+json},
+  not_found: {body: '{"errors":[]}'},
+  gone: {body: It is gone.}}`)
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set("Content-Digest", "sha-256=:eA==:")

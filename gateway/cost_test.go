@@ -107,12 +107,8 @@ func TestUpstreamSaysTheRealCost(t *testing.T) {
 					t.Fatal(err)
 				}
 				res.Body.Close()
-				for _, h := range []http.Header{res.Header, res.Trailer} {
-					for field := range h {
-						if strings.Contains(strings.ToLower(field), "cost") {
-							t.Errorf("the client sees %s", field)
-						}
-					}
+				if seen := res.Header.Get(costHeader) + res.Trailer.Get(costHeader); (seen == "") != (name == "nothing is said") {
+					t.Errorf("the client sees the cost %q", seen)
 				}
 				if got := r.left(t, free); got != test.left {
 					t.Errorf("%d units left of 10, want %d", got, test.left)

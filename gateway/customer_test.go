@@ -14,6 +14,7 @@ import (
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/internal/template"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -268,7 +269,7 @@ func TestAnAddresssEntryAppliesInAlso(t *testing.T) {
 func TestGatewayWithoutPolicyAsksAboutKeysThatItDoesNotCount(t *testing.T) {
 	policy := "tiers: {plan: {windows: [{limit: 2}], max_body: 10}}\ndefault_tier: plan\nrequire_known_keys: true\nkeys:\n" +
 		listing(pro, "tier: plan") + listing(revoked, "status: revoked") + listing(suspended, "status: suspended")
-	routes := []route.Rule{{Pattern: "/jobs", Unlimited: true}, {Pattern: "/health", Public: true, Unlimited: true}, {Pattern: "GET /usage", ShowUsage: true}}
+	routes := []route.Rule{{Pattern: "/jobs", Unlimited: true}, {Pattern: "/health", Public: true, Unlimited: true}, {Pattern: "GET /usage", Respond: template.UsageDocument}}
 	wantChecked := func(t *testing.T, r *rig, path string) {
 		t.Helper()
 		for key, status := range map[string]int{pro: 200, revoked: 401, unlisted: 401, suspended: 403} {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/client/admit/failopen"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/internal/tokens"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter"
@@ -15,7 +17,8 @@ import (
 	"github.com/overten/sluice/limiter/keyname"
 )
 
-// A denial is the part of a line in the access log that says which limit has denied a request.
+// A denial says which limit has denied a request. It is a part of a line in the access log, and
+// templates are chosen by it.
 type denial struct {
 	Reason     string `json:"reason"`
 	Subject    string `json:"subject,omitempty"`
@@ -25,12 +28,15 @@ type denial struct {
 	Window     string `json:"window,omitempty"`
 	Kind       string `json:"kind,omitempty"` // of Window: token_bucket or fixed
 	RetryAfter int64  `json:"retry_after_seconds,omitempty"`
+
+	per time.Duration // of the window, as the policy has it. For a bucket, Window is the time that it takes to fill
 }
 
 // The reasons for the limits that only the gateway has. The others are those of client.Reason.
 const (
 	reasonAllowance  = "allowance_used_up"
 	reasonBody       = "body_too_large"
+	reasonKeyMissing = "key_missing"
 	reasonPreflights = "preflights_limited"
 	reasonUploads    = "uploads_limited"
 	reasonUsageReads = "usage_reads_limited"
@@ -85,7 +91,7 @@ func (m *match) describeDenier(r *rules, d admit.Denier, item *route.Limit) *den
 		out.Limit = new(int64(window.Limit))
 	}
 	if window.Per != 0 {
-		out.Window = limiter.FormatPeriod(window.Per)
+		out.Window, out.per = limiter.FormatPeriod(window.Per), cmp.Or(kind.Refill.Per, window.Per)
 	}
 	if m.preflight {
 		out.Reason, out.Meter = reasonPreflights, ""
@@ -149,28 +155,52 @@ func (c *caller) subjectName(subject client.Subject) string {
 }
 
 // deniedBy returns the limit that has denied the request, or nil.
-func (s *summary) deniedBy() *denial {
-	d, c, code := s.decision.deniedBy, &s.match.caller, s.out.errorCode
+func (out *responder) deniedBy() *denial {
+	d, c, code := out.decision.deniedBy, &out.match.caller, out.errorCode
 	switch {
-	case code == "" || s.delivery.upstreamStatus >= 400: // any error is the upstream's
+	case code == "" || out.call.upstreamStatus >= 400: // any error is the upstream's
 		return nil
-	case s.out.awaitsLookup: // this replaces what the default tier has denied
-		d = &denial{Reason: client.LookupPending.String(), Subject: "key"}
+	case out.awaitsLookup: // this replaces what the default tier has denied
+		return &denial{Reason: client.LookupPending.String(), Subject: "key"}
+	case code == contract.Forbidden && d != nil && d.Reason == client.ConcurrencyLimited.String():
+		return &denial{Reason: client.NotInPlan.String(), Subject: d.Subject, Tier: d.Tier}
 	case d != nil:
-	case code == contract.PayloadTooLarge:
-		d = &denial{Reason: reasonBody, Subject: c.subjectName(client.NoSubject)}
-		if most := c.maxBody(); most > 0 {
-			d.Limit = &most
+		return d
+	}
+	d = &denial{Subject: c.subjectName(client.NoSubject)}
+	switch code {
+	case contract.InvalidAPIKey:
+		d.Reason, d.Subject = client.KeyUnknown.String(), "key"
+		if out.in.lacksKey() {
+			d.Reason = reasonKeyMissing
 		}
-	case code == contract.ValidationError: // a prompt that can't pass even without a decision
-		d = &denial{Reason: client.CostExceedsLimit.String(), Subject: c.subjectName(client.NoSubject)}
-	case code == contract.RateLimitExceeded && s.match.rule.ShowUsage:
-		d = &denial{Reason: reasonUsageReads, Subject: "key", Limit: new(int64(usageReadsPerSecond)), Window: "1s"}
-	case code == contract.RateLimitExceeded:
-		d = &denial{Reason: reasonUploads, Subject: c.subjectName(client.KeySubject), Limit: new(int64(tokens.MaxPending))}
+	case contract.Forbidden:
+		d.Reason = client.NotInPlan.String()
+		if c.Status == policy.Suspended {
+			d.Reason = client.KeySuspended.String()
+		}
+	case contract.PayloadTooLarge:
+		if d.Reason = reasonBody; c.maxBody() > 0 {
+			d.Limit = new(c.maxBody())
+		}
+	case contract.ValidationError: // a prompt that can't pass even without a decision
+		d.Reason = client.CostExceedsLimit.String()
+	case contract.RateLimitExceeded:
+		if out.match.rule.Respond != nil {
+			return &denial{Reason: reasonUsageReads, Subject: "key", Limit: new(int64(usageReadsPerSecond)), Window: "1s"}
+		}
+		return &denial{Reason: reasonUploads, Subject: c.subjectName(client.KeySubject), Limit: new(int64(tokens.MaxPending))}
 	default:
 		return nil
 	}
-	d.RetryAfter, _ = strconv.ParseInt(s.out.conn.Header().Get(contract.HeaderRetryAfter), 10, 64) // 0 without the header
+	return d
+}
+
+// deniedBy returns the limit that has denied the request, with the wait that the client was told, or nil.
+func (s *summary) deniedBy() *denial {
+	d := s.out.deniedBy()
+	if d != nil {
+		d.RetryAfter, _ = strconv.ParseInt(s.out.conn.Header().Get(contract.HeaderRetryAfter), 10, 64) // 0 without the header
+	}
 	return d
 }

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"runtime/debug"
 
-	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -25,7 +24,7 @@ type exchange struct {
 func newExchange(g *Gateway, w http.ResponseWriter, r *http.Request, claim *requestClaim) *exchange {
 	x := &exchange{in: newRequest(g, r), match: match{rule: route.Default}}
 	x.bill.in = &x.in
-	x.out = responder{in: &x.in, match: &x.match, conn: newResponse(w, &x.in)}
+	x.out = responder{in: &x.in, match: &x.match, decision: &x.decision, call: &x.call, conn: newResponse(w, &x.in)}
 	x.call = forwarding{in: &x.in, match: &x.match, bill: &x.bill, out: &x.out, claim: claim}
 	return x
 }
@@ -39,19 +38,19 @@ func (x *exchange) serve(identify func(*request) match) {
 	x.readForm()
 	x.match = listLimits(&x.in, x.match)
 	x.inspect()
-	if x.match.showsUsage() {
-		x.showUsage()
+	if x.match.isServedHere() {
+		x.respond()
 		return
 	}
 	x.match, x.decision = ask(&x.in, x.match, &x.bill)
 
-	x.out.begin(&x.decision.verdict, x.decision.asked)
+	x.out.begin()
 	x.abortIfClientLeft()
 	switch r := rejectionOf(&x.in, &x.match, &x.decision); {
 	case r != nil:
 		x.out.reject(*r)
-	case x.match.rule.ShowUsage:
-		x.out.allowUsagePreflight()
+	case x.match.rule.Respond != nil:
+		x.out.allowPreflight()
 	default:
 		x.call.forward()
 	}
@@ -69,16 +68,6 @@ func (x *exchange) inspect() {
 		m.rejection = m.reading.rejection
 		m.exclusion = m.findExclusion(m.inspector.uses)
 	}
-}
-
-// showUsage responds with the caller's usage. It takes the place of asking and forwarding.
-func (x *exchange) showUsage() {
-	m, d, report, rejected := readUsage(&x.in, x.match)
-	x.match, x.decision = m, d
-	verdict := admit.Local(&admit.Request{}, report.tightest)
-	x.out.begin(&verdict, true)
-	x.abortIfClientLeft()
-	x.out.sendUsage(&report, rejected)
 }
 
 func (x *exchange) abortIfClientLeft() {
@@ -116,7 +105,7 @@ func (x *exchange) end() {
 // response has begun already. The caller must then abort the request.
 func (x *exchange) reportBug(p any) bool {
 	if x.out.writer == nil {
-		x.out.begin(&admit.Verdict{}, x.decision.asked)
+		x.out.begin()
 	}
 	in := &x.in
 	in.gateway.log.Error("bug in the gateway", "request_id", in.id, "panic", in.redact(fmt.Sprint(p)), "stack", in.redact(string(debug.Stack())))

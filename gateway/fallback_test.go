@@ -8,6 +8,7 @@ import (
 
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/internal/template"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -16,7 +17,7 @@ import (
 func newFallbackRig(t *testing.T, defaultTier string) *lookupRig {
 	s := setup{config: func(c *config.Config) {
 		c.Routes = append(c.Routes,
-			route.Rule{Pattern: "GET /v1/usage", ShowUsage: true},
+			route.Rule{Pattern: "GET /v1/usage", Respond: template.UsageDocument},
 			route.Rule{Pattern: "/paid", Tiers: []string{"pro"}},
 			route.Rule{Pattern: "/costly", Cost: 11},
 		)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/internal/template"
 )
 
 // files returns a setup with a policy and a gateway file. Its upstream responds with the status in
@@ -36,6 +37,14 @@ func files(t *testing.T, policyText, gatewayText string) setup {
 			w.WriteHeader(cmp.Or(status, http.StatusOK))
 		},
 	}
+}
+
+// refusals returns the templates for this value of the setting refusals.
+func refusals(t *testing.T, text string) template.List {
+	t.Helper()
+	var c config.Config
+	files(t, "tiers: {free: {windows: [{limit: 1}]}}", "refusals: "+text).config(&c)
+	return c.Responses
 }
 
 // listing returns an entry of the policy's keys.

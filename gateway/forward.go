@@ -64,7 +64,7 @@ func (f *forwarding) forward() {
 		ceiling = untilRestart // at the end of the upload
 	}
 	f.out.ceiling.set(ceiling, client, func() { cancel(errCeiling) })
-	conn.ctx, conn.costHeader, conn.hideAccount = ctx, f.match.rule.CostHeader, f.hideAccount
+	conn.ctx, conn.hideAccount = ctx, f.hideAccount
 
 	proxy := httputil.ReverseProxy{
 		Transport:      f,
@@ -115,6 +115,9 @@ func (f *forwarding) delivery() delivery {
 	}
 	if f.out.writer != nil {
 		d.writtenStatus = f.out.writer.Status()
+	}
+	if usual := f.out.usualStatus; usual != 0 {
+		d.status, d.writtenStatus = usual, usual
 	}
 	return d
 }

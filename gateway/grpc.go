@@ -38,12 +38,12 @@ func (in *request) hasEndlessUpload() bool {
 	return in.isGRPCStream() && grpcMethod.MatchString(in.http.URL.Path)
 }
 
-// grpcError returns e with the message for a gRPC call. The configuration's Refusals may replace it.
-func (r *rules) grpcError(e contract.Error) contract.Error {
+// grpcError returns e with the message for a gRPC call. message replaces it, unless that is empty.
+func grpcError(e contract.Error, message string) contract.Error {
 	if e.Code == contract.SyncTimeoutUpgradeAsync {
 		e.Message = "The service did not respond in time."
 	}
-	e.Message = cmp.Or(r.Refusals[e.Code].Message, e.Message)
+	e.Message = cmp.Or(message, e.Message)
 	return e
 }
 
@@ -106,7 +106,9 @@ func (f *forwarding) endGRPCStream(res *http.Response, err error) bool {
 	if res.Trailer == nil {
 		res.Trailer = http.Header{}
 	}
-	grpcreply.SetStatus(res.Trailer, f.in.rules.grpcError(contract.Error{Code: f.out.errorCode}))
+	e := contract.Error{Code: f.out.errorCode}
+	facts := f.out.facts(e.Status())
+	grpcreply.SetStatus(res.Trailer, grpcError(e, messageOf(f.in.rules.Responses.Content(&facts), &facts)))
 	return true
 }
 

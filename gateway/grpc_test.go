@@ -28,7 +28,6 @@ import (
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/testkit/pkitest"
 	"github.com/overten/sluice/internal/testkit/shorttest"
-	"github.com/overten/sluice/limiter/contract"
 )
 
 // shop is a gRPC API whose methods all do what their messages say. Any other message is echoed.
@@ -232,8 +231,8 @@ func TestGRPCCostInATrailer(t *testing.T) {
 	overH2CAndTLS(t, s, func(t *testing.T, r *grpcRig) {
 		for _, texts := range [][]string{{"a", "bye"}, {"bye"}} {
 			stream := r.stream(t.Context(), t, pro, texts...)
-			if wantStream(t, stream, codes.OK, texts[:len(texts)-1]...); stream.Trailer()["x-cost"] != nil {
-				t.Error("the client sees the cost")
+			if wantStream(t, stream, codes.OK, texts[:len(texts)-1]...); len(stream.Trailer()["x-cost"]) != 1 {
+				t.Errorf("the client doesn't see the cost in %v", stream.Trailer())
 			}
 		}
 		if left := r.left(t, pro); left != 54 {
@@ -410,7 +409,7 @@ func TestGRPCWeb(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{
 			config: func(c *config.Config) {
-				c.Refusals = map[contract.Code]config.Refusal{contract.InvalidAPIKey: {Message: "Schlüssel?"}}
+				c.Responses = refusals(t, `{invalid_api_key: {message: "Schlüssel?"}}`)
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) {
 				if code := 0; r.URL.RawQuery != "" {

@@ -24,7 +24,7 @@ func TestConnectionHeadersStayWithTheUpstream(t *testing.T) {
 					*r = *r.WithContext(withHints(r.Context(), func(h http.Header) { hints = h }))
 				})
 				res.wantHeaders(t)
-				if !reflect.DeepEqual(hints, http.Header{"Link": {"</a.css>"}}) {
+				if !reflect.DeepEqual(hints, http.Header{"Link": {"</a.css>"}, costHeader: {"1"}}) {
 					t.Errorf("the informational response has %v", hints)
 				}
 				for _, name := range []string{"Link", "Connection", "X-Hop", "Keep-Alive", "Upgrade", "Proxy-Connection"} {

@@ -2,12 +2,90 @@ package gateway
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
-	"time"
+	"slices"
 
-	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/client/admit/grpcreply"
+	"github.com/overten/sluice/gateway/internal/template"
+	"github.com/overten/sluice/internal/web/httptext"
+	"github.com/overten/sluice/limiter/contract"
 )
+
+// addedHeaders are the headers that the gateway has added to a response, about limits or from templates.
+type addedHeaders struct {
+	plain     bool        // plainHeaders
+	meters    http.Header // about meters, and about all limits in the format of the route's API
+	templated []*template.Header
+}
+
+// A headerMerge combines the gateway's headers with the upstream's.
+type headerMerge struct {
+	own      http.Header // the client's
+	upstream http.Header // which is added to own later; nil if the response isn't the upstream's
+	// yields says that the upstream's own limiter decides, so that its headers win.
+	yields bool
+}
+
+// claim reports whether the gateway may set the header with this key. If so, it removes the upstream's.
+func (m *headerMerge) claim(key string) bool {
+	if m.yields && m.upstream[key] != nil {
+		return false
+	}
+	delete(m.upstream, key)
+	return true
+}
+
+// setHeaders gives the response its headers about limits, and those of templates. Call it just before
+// the response begins. upstream is the header of the upstream's response, or nil.
+func (out *responder) setHeaders(status int, upstream http.Header) {
+	rules, verdict := out.in.rules, out.correctedVerdict(status)
+	limited := upstream != nil && (out.call.upstreamStatus == http.StatusTooManyRequests || grpcreply.IsExhausted(upstream))
+	// With an upstream key, the upstream's limits are those of the operator's account.
+	merge := headerMerge{out.conn.Header(), upstream, (limited || out.isDryRun(&verdict)) && rules.UpstreamKey == ""}
+	limits := numbersToShow(rules, &out.match.caller, &verdict)
+
+	out.conn.added, out.conn.leavesLimits = addedHeaders{}, merge.yields || rules.leavesUpstreamLimits()
+	hasLimits := false
+	for name := range upstream {
+		if isLimitHeader(name) {
+			if hasLimits = out.conn.leavesLimits; !hasLimits {
+				delete(upstream, name)
+			}
+		}
+	}
+	// After the upstream's 429, a client must not wait for the reset of a limit that hasn't denied it.
+	if limits.Plain.Limit > 0 && !rules.templates.NoOwnHeaders && !hasLimits && (!limited || rules.AlwaysShowLimits) {
+		out.conn.added.plain = true
+		limits.Plain.Set(merge.own, limits.Plain.Origin(out.decided))
+	}
+	if out.decision.asked {
+		out.setMeterHeaders(&merge, limits, &verdict)
+	}
+	if (rules.templates.Headers || out.usage != nil) && !out.match.preflight {
+		out.setTemplatedHeaders(&merge, &verdict)
+	}
+}
+
+// isDryRun reports whether the limits that the response would show aren't enforced.
+func (out *responder) isDryRun(v *admit.Verdict) bool {
+	if v.Decided || out.errorCode != "" && out.call.upstreamStatus == 0 {
+		return v.Decision.Shadow
+	}
+	tier := out.match.caller.Own().Tier
+	return tier != nil && tier.Shadow()
+}
+
+// leavesUpstreamLimits reports whether the upstream's X-RateLimit headers always reach the client.
+func (r *rules) leavesUpstreamLimits() bool { return r.templates.NoOwnHeaders && r.UpstreamKey == "" }
+
+// isLimitHeader reports whether name is one of plainHeaders, in any spelling.
+func isLimitHeader(name string) bool {
+	return slices.ContainsFunc(plainHeaders, func(plain string) bool { return httptext.SameName(name, plain) })
+}
+
+var plainHeaders = []string{contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset}
 
 // numbersToShow returns the numbers for the rate-limit headers of a response.
 func numbersToShow(r *rules, c *caller, verdict *admit.Verdict) admit.Limits {
@@ -18,18 +96,86 @@ func numbersToShow(r *rules, c *caller, verdict *admit.Verdict) admit.Limits {
 	return limits
 }
 
-// limitHeaders returns the headers about limits that replace any of the upstream's: those about
-// meters, and all limits in the format of api unless that is nil. d is the decision behind limits.
-func limitHeaders(api *foreignAPI, limits admit.Limits, d client.Decision, now time.Time) http.Header {
-	if api == nil && len(limits.Meters) == 0 {
-		return nil
+// setMeterHeaders sets the headers about meters, and about all limits in the format of the route's API.
+func (out *responder) setMeterHeaders(merge *headerMerge, limits admit.Limits, v *admit.Verdict) {
+	api, showsMeters := out.match.api, len(limits.Meters) > 0 && !out.in.rules.templates.NoOwnHeaders
+	if api == nil && !showsMeters {
+		return
 	}
 	h := http.Header{}
-	for _, m := range limits.Meters {
-		m.SetMeter(h, m.Name, m.Origin(now))
+	if showsMeters {
+		for _, m := range limits.Meters {
+			m.SetMeter(h, m.Name, m.Origin(out.decided))
+		}
 	}
 	if api != nil {
-		api.setLimits(h, limits, d.Windows, now)
+		api.setLimits(h, limits, v.Decision.Windows, out.decided)
 	}
-	return h
+	maps.DeleteFunc(h, func(key string, _ []string) bool { return !merge.claim(key) })
+	maps.Copy(merge.own, h)
+	out.conn.added.meters = h
 }
+
+// setTemplatedHeaders sets the headers of the setting responses, and then those of the route's Respond.
+func (out *responder) setTemplatedHeaders(merge *headerMerge, v *admit.Verdict) {
+	var room [4]template.Window
+	facts := out.factsOf(v, room[:0])
+	headers := out.in.rules.Responses.AppendHeaders(nil, &facts)
+	if out.usage != nil {
+		headers = out.match.rule.Respond.AppendHeaders(headers, &facts)
+	}
+	values := make([]string, len(headers)) // one allocation for all
+	for i, header := range headers {
+		var complete bool
+		if !merge.claim(header.Key) {
+			continue
+		}
+		if values[i], complete = header.Value.Render(&facts); complete {
+			merge.own[header.Key] = values[i : i+1 : i+1]
+		} else {
+			delete(merge.own, header.Key)
+		}
+	}
+	out.conn.added.templated = headers
+}
+
+// names returns the headers that scripts may read besides the usual ones.
+func (a *addedHeaders) names() []string {
+	names := slices.Sorted(maps.Keys(a.meters))
+	for _, header := range a.templated {
+		names = append(names, header.Name)
+	}
+	return names
+}
+
+// removeCounts removes the headers that may differ between callers from h.
+func (a *addedHeaders) removeCounts(h http.Header) {
+	if a.plain {
+		for _, name := range plainHeaders {
+			h.Del(name)
+		}
+	}
+	for name := range a.meters {
+		delete(h, name)
+	}
+	for _, header := range a.templated {
+		if !header.Value.IsConstant() {
+			delete(h, header.Key)
+		}
+	}
+}
+
+// spell gives the headers in h the spelling that the contract or their template has. Afterwards h.Get
+// may not find them.
+func (a *addedHeaders) spell(h http.Header) {
+	for _, header := range a.templated {
+		if values := h[header.Key]; values != nil && header.Name != header.Key && !isReadLater(header.Key) {
+			delete(h, header.Key)
+			h[header.Name] = values
+		}
+	}
+	contract.Spell(h)
+}
+
+// isReadLater reports whether net/http or the gateway looks for the header with this key after spell.
+func isReadLater(key string) bool { return key == "Date" || key == contract.HeaderRetryAfter }

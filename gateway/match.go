@@ -40,7 +40,7 @@ func identify(in *request) match {
 	}
 	m.caller.findMaxBody(in.rules)
 	m.rejection = m.caller.rejection(in.http, rule, plain)
-	if m.api = foreignAPIOf(&m, in.rules.Refusals); m.api != nil {
+	if m.api = foreignAPIOf(&m); m.api != nil {
 		in.grpc = grpcreply.None // its errors have the API's format, whatever the client asks for
 	}
 	return m
@@ -56,8 +56,10 @@ func listLimits(in *request, m match) match {
 	return m
 }
 
-// showsUsage reports whether the gateway responds with the caller's usage.
-func (m *match) showsUsage() bool { return m.rule.ShowUsage && m.rejection == nil && !m.preflight }
+// isServedHere reports whether the request gets the response in its route's Respond.
+func (m *match) isServedHere() bool {
+	return m.rule.Respond != nil && m.rejection == nil && !m.preflight
+}
 
 // unlimited reports whether the request passes without a call of a node.
 func (m *match) unlimited(r *rules) bool { return m.rule.Unlimited || r.LimitingOff }
@@ -73,8 +75,12 @@ func (m *match) own() route.Limit {
 
 // culprit returns the item that denies the request or would deny it, or nil if that is the caller or
 // its organization.
-func (m *match) culprit(v *admit.Verdict) *route.Limit {
-	i := v.Culprit - 1
+func (m *match) culprit(v *admit.Verdict) *route.Limit { return m.item(v.Culprit) }
+
+// item returns the item that has this index among the keys of the request's call, or nil if that key is
+// the caller or its organization.
+func (m *match) item(key int) *route.Limit {
+	i := key - 1
 	if m.caller.Shared.Tier != nil {
 		i--
 	}

@@ -23,7 +23,6 @@ import (
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/internal/testkit/shorttest"
-	"github.com/overten/sluice/limiter/contract"
 )
 
 const mebibyte = 1 << 20
@@ -238,8 +237,7 @@ func TestUnusedConnectionsMakeRoomForNewOnes(t *testing.T) {
 func TestAClientThatReadsNoRejectionsIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) {
-			large := config.Refusal{Body: strings.Repeat("a", 64<<10)}
-			c.Refusals = map[contract.Code]config.Refusal{contract.InvalidAPIKey: large, contract.RateLimitExceeded: large}
+			c.Responses = refusals(t, "{invalid_api_key: &large {body: "+strings.Repeat("a", 64<<10)+"}, rate_limit_exceeded: *large}")
 		}})
 		io.WriteString(r.dial(t), strings.Repeat("GET / HTTP/1.1\r\nHost: x\r\n\r\n", 100))
 		time.Sleep(gateway.RefusalTimeout - time.Second)

@@ -14,6 +14,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/internal/template"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -113,7 +114,7 @@ func TestMaxBodyComesFromTheNodes(t *testing.T) {
 func TestUsageRouteWithoutAPolicy(t *testing.T) {
 	const text = "tiers: {business: {windows: [{limit: 600}], meters: {search: [{limit: 7}], tokens: [{limit: 9}]}}}"
 	routes := []route.Rule{
-		{Pattern: "GET " + usagePath, ShowUsage: true},
+		{Pattern: "GET " + usagePath, Respond: template.UsageDocument},
 		{Pattern: "/search", Meters: map[string]uint32{"search": 2}}, {Pattern: "/typo", Meters: map[string]uint32{"absent": 1}},
 	}
 	synctest.Test(t, func(t *testing.T) {

@@ -112,6 +112,8 @@ models:
 }
 
 func TestAbsentLimitsShowNoNumbers(t *testing.T) {
+	const open = `{"tier":"open","by":["customer"],"windows":[` +
+		`{"limit":9,"period":"1m","used":0,"remaining":9,"reset_seconds":0,"reset_at":"2000-01-01T00:00:00Z"}],"meters":{}}`
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, absentLimits, absentRoutes))
 		for _, key := range []string{pro, enterprise} {
@@ -120,7 +122,7 @@ func TestAbsentLimitsShowNoNumbers(t *testing.T) {
 				if text := fmt.Sprint(res.header); strings.Contains(text, "Ratelimit") {
 					t.Errorf("%s %s: %s", key, path, text)
 				}
-				if want := `{"windows":[],"meters":{},"exact":true}` + "\n"; path == usagePath && string(res.body) != want {
+				if want := `{"windows":[],"meters":{},"also":[` + open + `],"exact":true}` + "\n"; path == usagePath && string(res.body) != want {
 					t.Errorf("%s: %s", key, res.body)
 				}
 			}

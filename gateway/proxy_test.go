@@ -212,7 +212,11 @@ func TestUpstreamErrors(t *testing.T) {
 				method, path = "POST", "/run"
 			}
 			res := r.request(t, method, path, free, nil)
-			res.wantHeaders(t)
+			if test.status == http.StatusTooManyRequests { // Sluice's reset says nothing about the upstream's limit
+				res.wantUncounted(t)
+			} else {
+				res.wantHeaders(t)
+			}
 			if res.header.Get("Www-Authenticate") != "Bearer" {
 				t.Error("a header of the upstream is lost")
 			}
@@ -228,7 +232,7 @@ func TestUpstreamErrors(t *testing.T) {
 				}
 				return
 			}
-			res.wantError(t, test.want)
+			res.wantErrorBody(t, test.want)
 			if e := res.header.Get("Content-Encoding"); e != "" || len(res.trailer) > 0 {
 				t.Errorf("Content-Encoding is %q, the trailer %v", e, res.trailer)
 			}

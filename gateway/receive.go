@@ -30,7 +30,7 @@ func (f *forwarding) receive(res *http.Response) error {
 	if !f.replacesErrors() {
 		f.out.useUpstreamID(res.Header.Get(contract.HeaderRequestID))
 	}
-	removeOwnHeaders(res.Header)
+	removeInternalHeaders(res.Header)
 	fixLocation(res, f.in.gateway.upstream)
 	f.filterTrailer(res.Trailer)
 	f.noteGRPCStatus(res.Header)
@@ -40,6 +40,7 @@ func (f *forwarding) receive(res *http.Response) error {
 	if res.StatusCode == http.StatusSwitchingProtocols {
 		f.out.ceiling.lift() // an upgraded connection may last any time
 		f.out.status = res.StatusCode
+		f.out.setHeaders(res.StatusCode, res.Header)
 		return nil
 	}
 	if f.in.grpc != grpcreply.None {
@@ -56,6 +57,7 @@ func (f *forwarding) receive(res *http.Response) error {
 		f.match.inspector.watch(res, f.bill.ticket)
 	}
 	f.out.status = res.StatusCode
+	f.out.setHeaders(res.StatusCode, res.Header)
 	res.Body = &download{ReadCloser: res.Body, call: f, response: res}
 	return nil
 }
@@ -82,11 +84,11 @@ func (f *forwarding) noteMissingGRPCStatus(res *http.Response) {
 	}
 }
 
-// filterTrailer takes the cost out of the upstream's trailer, and removes what is not for the client.
+// filterTrailer reads the cost in the upstream's trailer, and removes what is not for the client.
 func (f *forwarding) filterTrailer(trailer http.Header) {
 	f.bill.readCost(trailer, f.match.rule.CostHeader)
 	f.noteGRPCStatus(trailer)
-	removeOwnHeaders(trailer)
+	f.out.conn.removeOwnHeaders(trailer)
 	f.hideAccount(trailer)
 	removeConnectionHeaders(trailer, f.connection)
 }

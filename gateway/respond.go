@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"net/http"
 	"time"
 
@@ -14,8 +15,13 @@ import (
 
 // A responder sends a request's response: the headers that all responses have, and the gateway's own bodies.
 type responder struct {
-	in      *request
-	match   *match
+	in       *request
+	match    *match
+	decision *decision
+	call     *forwarding
+	decided  time.Time    // the waits in the decision count from then
+	usage    *usageReport // nil unless the request gets the response in its route's Respond
+
 	conn    response      // the client's writer
 	writer  *reply.Writer // wraps conn; responses are written to it. It is nil until begin
 	ceiling ceiling       // started when the request is forwarded
@@ -24,28 +30,27 @@ type responder struct {
 	status       int           // of the response; 0: there is none yet
 	errorCode    contract.Code // of the gateway's own error; "": none
 	awaitsLookup bool          // that error tells the client to retry, because its key has not been looked up
+
+	// These are 0 unless a template has chosen the status of that error.
+	templateStatus int
+	usualStatus    int // which it replaces
 }
 
-// begin prepares the response, and calls showLimits.
-func (out *responder) begin(verdict *admit.Verdict, asked bool) {
+// begin prepares the response. Call it once the request has been decided.
+func (out *responder) begin() {
 	out.writer = reply.NewWriter(&out.conn, out.in.http)
 	out.writer.GuardUpload(&out.in.gateway.shutdowns)
-	out.showLimits(verdict, asked)
+	out.conn.Header().Set(contract.HeaderRequestID, out.in.id)
+	out.writer.KeepHeaders(nil)
+	out.noteDecision()
 }
 
-// showLimits sets the headers that every response has. asked says that verdict is about the request's own
-// limits, so that its meters are shown too.
-func (out *responder) showLimits(verdict *admit.Verdict, asked bool) {
+// noteDecision must be called whenever the request has a new match and decision.
+func (out *responder) noteDecision() {
 	in, m, conn := out.in, out.match, &out.conn
-	h, now := conn.Header(), time.Now()
-	h.Set(contract.HeaderRequestID, in.id)
+	out.decided = time.Now()
 	conn.public, conn.keyHeaders = m.rule.Public || m.preflight, in.rules.keyHeaders
 	conn.keyed = in.key.Text != "" || in.rules.hasCredentials(in.http)
-	limits := numbersToShow(in.rules, &m.caller, verdict)
-	out.writer.KeepHeaders(limits.Set(h, now))
-	if asked {
-		conn.limits = limitHeaders(m.api, limits, verdict.Decision, now)
-	}
 }
 
 // useUpstreamID gives the client the upstream's request ID, if that has sent one of its own. Customers
@@ -88,7 +93,28 @@ func (out *responder) reject(r rejection) {
 		}
 	}
 	conn.own = true
-	out.status = out.writeError(out.writer, r.Error, r.Status())
+	out.status = out.writeError(errorWriter{out}, r.Error, r.Status())
+	out.status = cmp.Or(out.templateStatus, out.status)
+}
+
+// An errorWriter writes one of the gateway's errors to the client. It sets the headers about limits and
+// those of templates last, so that they aren't taken for the headers of another body.
+type errorWriter struct{ out *responder }
+
+func (w errorWriter) Header() http.Header         { return w.out.writer.Header() }
+func (w errorWriter) Write(b []byte) (int, error) { return w.out.writer.Write(b) }
+
+func (w errorWriter) WriteHeader(status int) {
+	out, usual := w.out, status
+	switch {
+	case out.in.grpc != grpcreply.None:
+		usual = contract.Error{Code: out.errorCode}.Status()
+	case out.templateStatus != 0:
+		out.usualStatus, status = status, out.templateStatus
+		out.in.rules.fitChallenge(w.Header(), status)
+	}
+	out.setHeaders(usual, nil)
+	out.writer.WriteHeader(status)
 }
 
 // rejectWith responds with the usual error for code.
@@ -96,7 +122,7 @@ func (out *responder) rejectWith(code contract.Code) {
 	out.reject(rejection{Error: contract.Error{Code: code}})
 }
 
-// answer sends a successful response that the gateway has made itself.
+// answer sends a response that the gateway has made itself, and that is no error.
 func (out *responder) answer(status int, body []byte) {
 	_ = http.NewResponseController(&out.conn).SetWriteDeadline(time.Now().Add(refusalTimeout))
 	out.conn.own, out.status = true, status
@@ -119,45 +145,3 @@ func (out *responder) stopUpload(aborted bool) {
 		_ = conn.Flush() // else finish would wait for the rest of the upload
 	}
 }
-
-// writeError writes e to w, and returns the status that it has written. On a plain route that is the
-// status of e, even if a gRPC call gets 200, and status is ignored. The caller sets Retry-After.
-func (out *responder) writeError(w http.ResponseWriter, e contract.Error, status int) int {
-	switch in := out.in; {
-	case out.match.api != nil:
-		return out.match.api.writeError(w, e, status, out.awaitsLookup)
-	case in.grpc != grpcreply.None:
-		in.grpc.WriteError(w, in.rules.grpcError(e))
-	default:
-		in.rules.writeError(w, e)
-	}
-	return e.Status()
-}
-
-// writeError writes the status and the body for e to w, with the message or body of the configuration if there is one for e.Code.
-// The caller sets Retry-After and the rate-limit headers before.
-func (r *rules) writeError(w http.ResponseWriter, e contract.Error) {
-	own := r.Refusals[e.Code]
-	if own.Body != "" {
-		contract.WriteErrorBody(w, e, own.MediaType(), []byte(own.Body))
-		return
-	}
-	if own.Message != "" {
-		e.Message = own.Message
-	}
-	if body, ok := usualDenials[e.Body()]; ok {
-		contract.WriteErrorBody(w, e, "application/json", body)
-		return
-	}
-	contract.WriteError(w, e)
-}
-
-// usualDenials has the bodies that answer a flood, so that they are encoded only once.
-var usualDenials = func() map[contract.Body][]byte {
-	all := map[contract.Body][]byte{}
-	for _, subject := range []contract.Subject{contract.NoSubject, contract.KeySubject, contract.OrganizationSubject} {
-		body := contract.Explain(contract.Cause{Reason: client.RateLimited.String(), Subject: subject}).Body()
-		all[body] = body.Encode()
-	}
-	return all
-}()

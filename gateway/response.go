@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"slices"
 
 	"github.com/overten/sluice/client/admit/caching"
 	"github.com/overten/sluice/client/admit/grpcreply"
@@ -17,11 +16,11 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// A response writes to the client. It adds the headers about CORS and limits, and removes
+// A response writes to the client. It adds the headers for CORS and caches, and removes
 // from informational responses what is not for clients.
 type response struct {
 	http.ResponseWriter
-	limits http.Header     // see limitHeaders
+	added  addedHeaders
 	cors   config.CORS     // which pages may read the errors that the gateway writes
 	origin string          // of the page that sent the request, or empty
 	own    bool            // the gateway wrote the body
@@ -36,18 +35,18 @@ type response struct {
 	keyHeaders string // see rules.keyHeaders
 	private    caching.Private
 
-	costHeader string // in which the upstream says the real cost, or empty
-	last       bool   // the connection is closed after this response
-	http10     bool   // the client speaks HTTP/1.0, which has no informational responses
-	http2      bool
-	statusOnly bool // the response is a gRPC status in a single frame of HTTP/2, so it must not be flushed
+	leavesLimits bool // the upstream's X-RateLimit headers reach the client
+	last         bool // the connection is closed after this response
+	http10       bool // the client speaks HTTP/1.0, which has no informational responses
+	http2        bool
+	statusOnly   bool // the response is a gRPC status in a single frame of HTTP/2, so it must not be flushed
 }
 
 // newResponse returns the response to in, which is written to w.
 func newResponse(w http.ResponseWriter, in *request) response {
 	r := in.http
 	return response{
-		ResponseWriter: w, cors: in.rules.CORS, origin: r.Header.Get("Origin"),
+		ResponseWriter: w, cors: in.rules.CORS, origin: r.Header.Get("Origin"), leavesLimits: in.rules.leavesUpstreamLimits(),
 		last: in.gateway.ending.Load() && r.Header.Get("Upgrade") == "", http10: !r.ProtoAtLeast(1, 1), http2: r.ProtoMajor == 2,
 	}
 }
@@ -63,10 +62,8 @@ func (w *response) WriteHeader(status int) {
 		return
 	case status < 200:
 		h := w.Header()
-		removeOwnHeaders(h)
-		maps.DeleteFunc(h, func(name string, _ []string) bool { return w.limits[name] != nil })
+		w.removeOwnHeaders(h)
 		removeConnectionHeaders(h, h["Connection"])
-		h.Del(w.costHeader)
 		if w.hideAccount != nil {
 			w.hideAccount(h)
 		}
@@ -114,28 +111,27 @@ func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return conn, rw, nil
 }
 
-// setPromisedHeaders adds w.limits and the headers for CORS and caches to the response's header, gives the contract's headers their exact
+// setPromisedHeaders adds the headers for CORS and caches to the response's header, gives the gateway's headers their exact
 // spelling, and keeps net/http from guessing a Content-Type. Call it once, just before the final header is written.
 func (w *response) setPromisedHeaders(status int) {
 	h := w.Header()
 	if h.Get("Content-Type") == "" {
 		h["Content-Type"] = nil // else net/http guesses one
 	}
-	maps.Copy(h, w.limits)
 	switch {
 	case w.own:
 		allowPage(w.cors, h, w.origin)
 	case h.Get(headerAllowOrigin) != "":
 		exposeHeaders(h)
 	}
-	if h.Get(headerAllowOrigin) != "" && len(w.limits) > 0 {
-		exposeHeaders(h, slices.Sorted(maps.Keys(w.limits))...)
+	if h.Get(headerAllowOrigin) != "" && len(w.added.meters)+len(w.added.templated) > 0 {
+		exposeHeaders(h, w.added.names()...)
 	}
 	if h.Get(headerAllowOrigin) != "" && w.own && grpcreply.HasStatus(h) {
 		exposeHeaders(h, grpcreply.HeaderStatus, grpcreply.HeaderMessage, grpcreply.HeaderDetails)
 	}
 	w.keepFromOthers(status, h)
-	contract.Spell(h)
+	w.added.spell(h)
 }
 
 // keepFromOthers keeps shared caches from giving one caller's response or limits to another. Only a
@@ -149,23 +145,22 @@ func (w *response) keepFromOthers(status int, h http.Header) {
 	if !forEveryone && w.private.Apply(status, h) || !w.public {
 		return
 	}
-	for _, name := range []string{contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset} {
-		h.Del(name)
-	}
-	for name := range w.limits {
-		delete(h, name)
+	w.added.removeCounts(h)
+}
+
+// removeOwnHeaders removes what only the gateway may say from h, the header of an informational
+// response or a trailer of the upstream.
+func (w *response) removeOwnHeaders(h http.Header) {
+	removeInternalHeaders(h)
+	if !w.leavesLimits {
+		maps.DeleteFunc(h, func(name string, _ []string) bool { return isLimitHeader(name) })
 	}
 }
 
-// removeOwnHeaders removes from h the headers about the limit, the request and the lease, which only the gateway may
-// set. Retry-After stays, because errors of the upstream may have their own.
-func removeOwnHeaders(h http.Header) {
+// removeInternalHeaders removes the headers about the request's ID and its lease from h.
+func removeInternalHeaders(h http.Header) {
 	for name := range h {
-		if !httptext.BeginsWithX(name) {
-			continue
-		}
-		switch httptext.PlainName(name) {
-		case "x-ratelimit-lease", "x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset", "x-request-id":
+		if httptext.SameName(name, contract.HeaderRequestID) || httptext.SameName(name, LeaseHeader) {
 			delete(h, name)
 		}
 	}

@@ -108,11 +108,10 @@ func (r *revision) intercept(proxy *httputil.ReverseProxy) {
 	}
 }
 
-// apply makes the revised match and decision those of the exchange, and shows their limits.
+// apply makes the revised match and decision those of the exchange.
 func (r *revision) apply() {
 	if x := r.exchange; r.revised {
 		x.match, x.decision, r.revised = r.match, r.decision, false
-		x.out.conn.costHeader = x.match.rule.CostHeader
-		x.out.showLimits(&x.decision.verdict, x.decision.asked)
+		x.out.noteDecision()
 	}
 }

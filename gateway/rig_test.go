@@ -375,6 +375,18 @@ func (r result) number(t testing.TB, name string) int64 {
 // wantError requires the contract's error for code, and what every response has.
 func (r result) wantError(t testing.TB, code contract.Code) contract.Body {
 	t.Helper()
+	body := r.wantErrorBody(t, code)
+	if r.header.Get(contract.HeaderLimit) == "" && mayPrecedeCounting(r.status) {
+		r.wantUncounted(t)
+	} else {
+		r.wantHeaders(t)
+	}
+	return body
+}
+
+// wantErrorBody is wantError without the headers about limits.
+func (r result) wantErrorBody(t testing.TB, code contract.Code) contract.Body {
+	t.Helper()
 	body, ok := contract.ParseBody(r.body)
 	want := contract.Error{Code: code}.Status()
 	if !ok || body.Error != code || r.status != want {
@@ -382,11 +394,6 @@ func (r result) wantError(t testing.TB, code contract.Code) contract.Body {
 	}
 	if got := r.header.Get("Content-Type"); got != "application/json" {
 		t.Errorf("Content-Type is %q", got)
-	}
-	if r.header.Get(contract.HeaderLimit) == "" && mayPrecedeCounting(r.status) {
-		r.wantUncounted(t)
-	} else {
-		r.wantHeaders(t)
 	}
 	return body
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/apikey"
+	"github.com/overten/sluice/gateway/internal/template"
 	"github.com/overten/sluice/gateway/internal/tokens"
 	"github.com/overten/sluice/gateway/route"
 )
@@ -19,10 +20,11 @@ type rules struct {
 	anonymous  config.AnonymousTier
 	addresses  *addressCounter // counts addresses if the node cannot
 	preflights *addressCounter // counts preflights, of which each request of a page may need one
-	usageReads *addressCounter // counts reads of usage by key; nil: no route shows usage
+	usageReads *addressCounter // counts reads of usage by key; nil: no route has Respond
 	wrongKeys  *addressCounter // counts wrong keys if the nodes can't: see wrongkey.go
 
-	keyHeaders   string // that may have a key, as a list for Vary
+	templates    template.Needs // of Responses
+	keyHeaders   string         // that may have a key, as a list for Vary
 	defaultHost  route.Host
 	hasCustomers bool
 }
@@ -51,6 +53,7 @@ func newRules(cfg config.Config, old *rules) (*rules, error) {
 		return nil, err
 	}
 	r.keyHeaders, r.hasCustomers = cfg.KeyFrom.Vary(), cfg.Policy.HasCustomers()
+	r.templates = cfg.Responses.Needs()
 	if r.usageReads, err = newUsageReads(cfg.Routes, old.usageReads); err != nil {
 		return nil, err
 	}

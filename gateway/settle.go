@@ -34,15 +34,17 @@ type delivery struct {
 	brokeOff       bool // the upstream has broken off its response, or has been too slow to finish it
 	timedOut       bool // the sync ceiling was reached
 	clientLeft     bool // or the gateway has cut the connection off
-	status         int  // of the response to the client; 0: there is none yet
-	writtenStatus  int  // that has been sent
+
+	// These ignore a status that a template has chosen.
+	status        int // of the response to the client; 0: there is none yet
+	writtenStatus int // that has been sent
 }
 
 // open takes the results of admit.Admit.
 func (b *bill) open(v *admit.Verdict, ticket *admit.Ticket) {
 	b.ticket = ticket
 	if b.in.gateway.accessLog != nil {
-		b.receipt = receipt{admitted: time.Now(), charges: v.Charges(ticket)}
+		b.receipt = receipt{admitted: time.Now(), charges: v.Charges()}
 	}
 }
 
@@ -54,12 +56,10 @@ func (b *bill) upstreamsLease() string {
 	return b.ticket.Lease().ID()
 }
 
-// readCost removes the header name from h, the upstream's header or trailer, and notes its last value
+// readCost notes the last value of the header name in h, the upstream's header or trailer,
 // as the request's real cost, rounded up. It warns of a value that is no number from 0 to admit.MaxCost.
 func (b *bill) readCost(h http.Header, name string) {
-	key := http.CanonicalHeaderKey(name)
-	values := h[key]
-	delete(h, key)
+	values := h.Values(name)
 	if len(values) == 0 { // also of a trailer that is announced and has not come yet
 		return
 	}
@@ -89,10 +89,7 @@ func (b *bill) settle(m *match, d delivery) {
 		ticket.Judge(status)
 	}
 	if !d.reached {
-		ticket.Cancel()
-		if m.rejection != nil {
-			ticket.SetCost(1) // like any request that the gateway rejects
-		}
+		cancel(ticket, m)
 	}
 	status := d.writtenStatus
 	if b.precaution {
@@ -104,6 +101,14 @@ func (b *bill) settle(m *match, d delivery) {
 	}
 	if r := &b.receipt; r.charges != nil && !ticket.Amend(r.charges, d.writtenStatus, err) {
 		r.unconfirmed = true
+	}
+}
+
+// cancel notes in ticket that the upstream has never got the request.
+func cancel(ticket *admit.Ticket, m *match) {
+	ticket.Cancel()
+	if m.rejection != nil {
+		ticket.SetCost(1) // like any request that the gateway rejects
 	}
 }
 

@@ -40,7 +40,7 @@ func (s *summary) outcome() metrics.Outcome {
 	case s.aborted, upstreamStatus >= http.StatusInternalServerError,
 		code == contract.UpstreamError, code == contract.SyncTimeoutUpgradeAsync:
 		return metrics.UpstreamError
-	case s.match.rule.ShowUsage && code == "":
+	case s.match.rule.Respond != nil && code == "":
 		return metrics.Passed
 	case upstreamStatus == 0:
 		return metrics.RefusedByCode

@@ -300,7 +300,7 @@ func TestRefusedUploadCanBeRead(t *testing.T) {
 func TestLongRefusalBehindAnUpload(t *testing.T) {
 	page := strings.Repeat("x", 64<<10)
 	r := newRig(t, setup{network: loopback{}, config: func(c *config.Config) {
-		c.Refusals = map[contract.Code]config.Refusal{contract.InvalidAPIKey: {Body: page}}
+		c.Responses = refusals(t, "{invalid_api_key: {body: "+page+"}}")
 	}})
 	conn := r.dial(t)
 	if _, err := fmt.Fprintf(conn, "POST /files HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", 20<<20, make([]byte, 20<<20)); err != nil {

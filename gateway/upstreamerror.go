@@ -58,6 +58,10 @@ func (f *forwarding) checkError(res *http.Response) error {
 	if f.replacesErrors() {
 		f.addPromisedHeaders(res)
 	}
+	if f.out.templateStatus != 0 {
+		f.out.usualStatus, res.StatusCode = res.StatusCode, f.out.templateStatus
+		f.in.rules.fitChallenge(res.Header, res.StatusCode)
+	}
 	return nil
 }
 
@@ -131,7 +135,7 @@ func (f *forwarding) mayPass(res *http.Response) (bool, error) {
 func (f *forwarding) replace(res *http.Response, e contract.Error) {
 	w := replacement{header: res.Header}
 	size := res.Header["Content-Range"] // of a 416: how long the whole is
-	f.out.writeError(&w, e, res.StatusCode)
+	w.status = f.out.writeError(&w, e, res.StatusCode)
 	if keepsStatus(res.StatusCode) || !f.replacesErrors() {
 		w.status = res.StatusCode
 		if size != nil && w.status == http.StatusRequestedRangeNotSatisfiable {

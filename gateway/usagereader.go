@@ -1,10 +1,7 @@
 package gateway
 
 import (
-	"encoding/json"
-	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -18,48 +15,22 @@ import (
 // nothing from the key's limits, so they can't keep it from flooding the nodes.
 const usageReadsPerSecond = 10
 
-// sendUsage responds with the report, or with the error unless that is nil.
-func (out *responder) sendUsage(report *usageReport, rejected *rejection) {
-	h := out.conn.Header()
-	h.Set("Cache-Control", "no-store")
-	if rejected != nil {
-		out.reject(*rejected)
-		return
-	}
-	body, _ := json.Marshal(report) // can't fail: numbers and strings
-	body = append(body, '\n')
-	h.Set("Content-Type", "application/json")
-	h.Set("Content-Length", strconv.Itoa(len(body)))
-	out.answer(http.StatusOK, body)
-}
-
-// allowUsagePreflight answers a browser's preflight for a route that the upstream doesn't know.
-func (out *responder) allowUsagePreflight() {
-	h := out.conn.Header()
-	h["Access-Control-Allow-Headers"] = out.in.http.Header["Access-Control-Request-Headers"]
-	h.Set("Access-Control-Max-Age", "600")
-	out.answer(http.StatusNoContent, nil)
-}
-
-// A usageReader asks the nodes for a caller's usage. A call may name only a few meters, so it may make several.
+// A usageReader asks the nodes for a caller's usage. A call may name only a few keys and meters, so it
+// may make several.
 type usageReader struct {
 	inquiry inquiry
 	report  usageReport
 }
 
-// readUsage returns the caller's usage, or the reason why it isn't shown. The match and the decision
-// are like the results of ask.
-func readUsage(in *request, m match) (match, decision, usageReport, *rejection) {
-	r := usageReader{inquiry: inquiry{in: in, match: m}, report: usageReport{Exact: true}}
-	rejected := r.read()
-	if rejected != nil {
-		r.report = usageReport{}
-	}
-	return r.inquiry.match, r.inquiry.result, r.report, rejected
+// A usageSource is one key whose usage is read.
+type usageSource struct {
+	limit  route.Limit
+	meters []string
+	usage  *keyUsage // where the report has it
 }
 
-func (r *usageReader) read() *rejection {
-	rules, c := r.inquiry.in.rules, &r.inquiry.caller
+// checkUsageRead returns an error if the caller may not read its usage now, whatever the nodes say.
+func checkUsageRead(rules *rules, c *caller) *rejection {
 	if rules.LimitingOff {
 		return reject(admit.Unavailable())
 	}
@@ -71,33 +42,60 @@ func (r *usageReader) read() *rejection {
 		e := contract.Error{Code: contract.RateLimitExceeded, Message: "This API key reads its usage too often. Please try again in a second."}
 		return reject(e, d.RetryAfter)
 	}
-	if rejected := r.addMeters(meterNamesOf(c.Tier), meterNamesOf(c.Shared.Tier)); rejected != nil {
+	return nil
+}
+
+// read fills the report, or returns the reason why it can't be shown.
+func (r *usageReader) read() *rejection {
+	rules, c := r.inquiry.in.rules, &r.inquiry.caller
+	sources := r.report.prepare(&c.Caller, rules.routes.CustomerLimits(&c.Caller, rules.Policy))
+	if rejected := r.readPlan(sources[:len(sources)-len(r.report.Also)]); rejected != nil {
 		return rejected
 	}
-	if listed := r.report.tightest.TierMeters; c.standIn && len(listed) > 0 { // only the nodes know the tier's meters
-		if rejected := r.addMeters(listed, nil); rejected != nil {
+	for items := range slices.Chunk(sources[len(sources)-len(r.report.Also):], limiter.MaxTogether) {
+		if _, rejected := r.readAll(items, r.itemRejection); rejected != nil {
 			return rejected
 		}
-	}
-	if c.SharesLimits() {
-		r.report.Organization = new(r.report.keyUsage)
 	}
 	return nil
 }
 
-// addMeters adds the caller's windows to the report, and these meters of its key and its organization.
-func (r *usageReader) addMeters(own, shared []string) *rejection {
-	for first := 0; first < max(1, len(own), len(shared)); first += contract.MaxMeters {
-		part := func(names []string) []string {
-			return names[min(first, len(names)):min(first+contract.MaxMeters, len(names))]
-		}
-		all, err := r.peek(part(own), part(shared))
-		if rejected := r.peekRejection(all, err); rejected != nil {
+// readPlan reads the usage of the caller's key and its organization.
+func (r *usageReader) readPlan(sources []usageSource) *rejection {
+	all, rejected := r.readAll(sources, r.peekRejection)
+	if rejected != nil {
+		return rejected
+	}
+	for i := range all.Each {
+		all.Each[i].Allowed = true // so that the fewest requests left decide, and not an empty meter
+	}
+	tightest := all.Tightest()
+	if r.inquiry.caller.standIn && len(tightest.TierMeters) > 0 { // only the nodes know the tier's meters
+		sources[0].meters = tightest.TierMeters
+		if _, rejected = r.readAll(sources, r.peekRejection); rejected != nil {
 			return rejected
 		}
-		r.report.add(all, time.Now())
 	}
+	r.inquiry.result.verdict, r.inquiry.result.asked = admit.Local(&admit.Request{}, tightest), true
 	return nil
+}
+
+// readAll adds the windows and meters of the sources to the report, and returns the nodes' last
+// response. judge returns the error for a response without current numbers.
+func (r *usageReader) readAll(sources []usageSource, judge func(client.AllDecision, error) *rejection) (all client.AllDecision, _ *rejection) {
+	most := slices.MaxFunc(sources, func(a, b usageSource) int { return len(a.meters) - len(b.meters) })
+	for first := 0; first < max(1, len(most.meters)); first += contract.MaxMeters {
+		var err error
+		all, err = r.peek(sources, first)
+		if rejected := judge(all, err); rejected != nil {
+			return all, rejected
+		}
+		for i, d := range all.Each {
+			sources[i].usage.add(&d, time.Now())
+			r.report.Exact = r.report.Exact && d.Exactness == client.Exact
+		}
+	}
+	return all, nil
 }
 
 // meterNamesOf returns the names of the meters of tier, which may be nil.
@@ -111,24 +109,32 @@ func meterNamesOf(tier *limiter.Tier) (names []string) {
 	return names
 }
 
-// peek asks about the caller's key and then its organization, each with these meters. It takes
-// nothing. With Explain, the client calls a node even if it remembers a denial.
-func (r *usageReader) peek(ownMeters, sharedMeters []string) (client.AllDecision, error) {
-	explain := func(req client.CheckRequest, meters []string) client.CheckRequest {
-		req.Explain = true
-		for _, name := range meters {
-			req.Meters = req.Meters.And(client.Meter(name, 0))
+// peek asks about the sources, each with as many of its meters from the index first on as a call may
+// name. It takes nothing, and calls a node even if the client remembers a denial.
+func (r *usageReader) peek(sources []usageSource, first int) (client.AllDecision, error) {
+	checks := make([]client.CheckRequest, len(sources))
+	for i, s := range sources {
+		checks[i] = peekAt(s.limit)
+		checks[i].Explain = true
+		for _, name := range s.meters[min(first, len(s.meters)):min(first+contract.MaxMeters, len(s.meters))] {
+			checks[i].Meters = checks[i].Meters.And(client.Meter(name, 0))
 		}
-		return req
 	}
-	in, c := r.inquiry.in, &r.inquiry.caller
-	ctx, nodes := in.http.Context(), in.gateway.limiter
-	own := explain(peekAt(c.Own()), ownMeters)
-	if c.Shared.Tier != nil {
-		return nodes.CheckAll(ctx, own, explain(peekAt(c.Shared), sharedMeters))
+	ctx, nodes := r.inquiry.in.http.Context(), r.inquiry.in.gateway.limiter
+	if len(checks) > 1 {
+		return nodes.CheckAll(ctx, checks...)
 	}
-	d, err := nodes.Check(ctx, own)
+	d, err := nodes.Check(ctx, checks[0])
 	return client.AllDecision{Each: []client.Decision{d}}, err
+}
+
+// itemRejection is peekRejection for the keys of also. If the nodes reject those, the client must not be
+// told that its own is invalid.
+func (r *usageReader) itemRejection(all client.AllDecision, err error) *rejection {
+	if slices.ContainsFunc(all.Each, func(d client.Decision) bool { return d.Reason == client.KeyUnknown }) {
+		err = errItemsRejected
+	}
+	return r.peekRejection(all, err)
 }
 
 // peekRejection returns nil if the results of peek have current numbers. Neither the fail policy nor
@@ -162,7 +168,7 @@ func (r *usageReader) peekRejection(all client.AllDecision, err error) *rejectio
 // newUsageReads returns the counter for reads of usage, or nil if no route needs one. It shares the
 // counts of old, which may be nil.
 func newUsageReads(routes []route.Rule, old *addressCounter) (*addressCounter, error) {
-	if !slices.ContainsFunc(routes, func(r route.Rule) bool { return r.ShowUsage }) {
+	if !slices.ContainsFunc(routes, func(r route.Rule) bool { return r.Respond != nil }) {
 		return nil, nil //nolint:nilnil // there is nothing to count
 	}
 	tier, err := limiter.NewTier(limiter.TierSpec{Name: "usage", Windows: []limiter.Window{{Limit: usageReadsPerSecond, Per: time.Second}}})

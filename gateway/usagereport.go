@@ -1,59 +1,105 @@
 package gateway
 
 import (
-	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/gateway/internal/template"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 )
 
-// A usageReport is the response of a route with ShowUsage.
+// A usageReport is a caller's usage. As JSON it is the usage document.
 type usageReport struct {
 	keyUsage
-	Organization *keyUsage `json:"organization,omitempty"`
-	Exact        bool      `json:"exact"` // false: the nodes may have lost earlier requests
-
-	tightest client.Decision // for the rate-limit headers
+	Organization *keyUsage   `json:"organization,omitempty"`
+	Also         []alsoUsage `json:"also,omitempty"`
+	Exact        bool        `json:"exact"` // false: the nodes may have lost earlier requests
 }
 
-// add adds the decisions about the key and its organization, which were made at now.
-func (r *usageReport) add(all client.AllDecision, now time.Time) {
-	r.keyUsage.add(all.Each[0], now)
-	if len(all.Each) > 1 {
-		r.Organization = cmp.Or(r.Organization, &keyUsage{})
-		r.Organization.add(all.Each[1], now)
-	}
-	for i, d := range all.Each {
-		r.Exact = r.Exact && d.Exactness == client.Exact
-		all.Each[i].Allowed = true // so that the fewest requests left decide, and not an empty meter
-	}
-	r.tightest = all.Tightest()
+// An alsoUsage is the customer's count in a limit of some route's also.
+type alsoUsage struct {
+	Tier string   `json:"tier"`
+	By   []string `json:"by"`
+	keyUsage
 }
 
-// A keyUsage has the windows of an API key or an organization.
+// prepare gives an empty report its parts, and returns their sources: the caller's key, any organization
+// with a count of its own, and then the items.
+func (r *usageReport) prepare(c *route.Caller, items []route.CustomerLimit) []usageSource {
+	r.Exact, r.Also = true, make([]alsoUsage, len(items))
+	sources := []usageSource{{c.Own(), meterNamesOf(c.Tier), &r.keyUsage}}
+	if c.Shared.Tier != nil {
+		r.Organization = new(keyUsage)
+		sources = append(sources, usageSource{c.Shared, meterNamesOf(c.Shared.Tier), r.Organization})
+	} else if c.SharesLimits() {
+		r.Organization = &r.keyUsage
+	}
+	for i, item := range items {
+		r.Also[i] = alsoUsage{Tier: item.Tier.Name(), By: item.By}
+		sources = append(sources, usageSource{item.Limit, meterNamesOf(item.Tier), &r.Also[i].keyUsage})
+	}
+	return sources
+}
+
+// windows returns all windows for templates. lockout is the meter of on_denial, or "".
+func (r *usageReport) windows(lockout string) []template.Window {
+	all := r.appendWindows(nil, "")
+	if r.Organization != nil {
+		all = r.Organization.appendWindows(all, "")
+	}
+	for i := range r.Also {
+		all = r.Also[i].appendWindows(all, r.Also[i].Tier)
+	}
+	for i := range all {
+		all[i].OnlyByName = all[i].Also != "" || all[i].Meter == lockout
+	}
+	return all
+}
+
+// A keyUsage has the windows of an API key, an organization or an item.
 type keyUsage struct {
 	Windows []windowUsage            `json:"windows"`
 	Meters  map[string][]windowUsage `json:"meters"`
 }
 
-func (u *keyUsage) add(d client.Decision, now time.Time) {
-	convert := func(windows []client.WindowState) []windowUsage {
+// add adds a decision that a node made at now.
+func (u *keyUsage) add(d *client.Decision, now time.Time) {
+	convert := func(unit string, windows []client.WindowState) []windowUsage {
 		all := []windowUsage{} // not null in JSON
 		for _, w := range windows {
-			all = append(all, windowUsageOf(w, now))
+			all = append(all, windowUsageOf(admit.Count{WindowState: w, Unit: unit, Shadow: d.Shadow}, now))
 		}
 		return all
 	}
-	u.Windows = convert(d.Windows)
+	u.Windows = convert(contract.Requests, d.Windows)
 	if u.Meters == nil {
 		u.Meters = map[string][]windowUsage{}
 	}
 	for name, m := range d.Meters {
 		if len(m.Windows) > 0 {
-			u.Meters[name] = convert(m.Windows)
+			u.Meters[name] = convert(name, m.Windows)
 		}
 	}
+}
+
+// appendWindows appends the windows of u for templates. also is the tier of the item that has them, or "".
+func (u *keyUsage) appendWindows(all []template.Window, also string) []template.Window {
+	add := func(windows []windowUsage) {
+		for _, w := range windows {
+			w.forTemplates.Also = also
+			all = append(all, w.forTemplates)
+		}
+	}
+	add(u.Windows)
+	for _, name := range slices.Sorted(maps.Keys(u.Meters)) {
+		add(u.Meters[name])
+	}
+	return all
 }
 
 type windowUsage struct {
@@ -65,6 +111,8 @@ type windowUsage struct {
 	ResetAt      string       `json:"reset_at"`
 	Refill       *refillUsage `json:"refill,omitempty"`
 	Fixed        bool         `json:"fixed,omitempty"`
+
+	forTemplates template.Window
 }
 
 // A refillUsage is the rate of a token bucket.
@@ -73,19 +121,16 @@ type refillUsage struct {
 	Period string `json:"period"`
 }
 
-// windowUsageOf converts a window that a node reported at now. Both resets are rounded up. The
-// reset of a calendar window or a fixed window is the end of its period, even if nothing is used.
-func windowUsageOf(w client.WindowState, now time.Time) windowUsage {
+// windowUsageOf converts a window that a node reported at now. Both resets are rounded up.
+func windowUsageOf(c admit.Count, now time.Time) windowUsage {
 	const roundUp = time.Second - 1
-	at := now.Add(w.Reset)
-	if !w.EndsAt.IsZero() {
-		at, w.Reset = w.EndsAt, max(0, w.EndsAt.Sub(now))
-	}
+	w, window := c.WindowState, templateWindow(&c, now)
 	usage := windowUsage{
 		Limit: w.Limit, Period: limiter.FormatPeriod(policyPeriod(w)), Used: w.Used, Remaining: w.Remaining,
-		ResetSeconds: int64((w.Reset + roundUp) / time.Second),
-		ResetAt:      at.Add(roundUp).UTC().Format(time.RFC3339),
+		ResetSeconds: int64((max(0, window.Reset.Sub(now)) + roundUp) / time.Second),
+		ResetAt:      window.Reset.Add(roundUp).UTC().Format(time.RFC3339),
 		Fixed:        w.Fixed,
+		forTemplates: window,
 	}
 	if w.Refill.Units > 0 {
 		usage.Refill = &refillUsage{w.Refill.Units, limiter.FormatPeriod(w.Refill.Per)}

@@ -12,6 +12,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/internal/template"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -19,7 +20,7 @@ import (
 const usagePath = "/v1/usage"
 
 func addUsageRoute(c *config.Config) {
-	c.Routes = append(c.Routes, route.Rule{Pattern: "GET " + usagePath, ShowUsage: true})
+	c.Routes = append(c.Routes, route.Rule{Pattern: "GET " + usagePath, Respond: template.UsageDocument})
 }
 
 type shownUsage struct {

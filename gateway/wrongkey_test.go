@@ -9,6 +9,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway"
+	"github.com/overten/sluice/gateway/internal/template"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -126,7 +127,7 @@ func TestWrongKeysAtAGatewayWithoutPolicy(t *testing.T) {
 		listing(revoked, "status: revoked")
 	for _, path := range []string{"/", "/usage"} {
 		runInBubble(t, fmt.Sprint("on ", path), func(t *testing.T) {
-			r := withoutPolicy(t, policy, setup{}, route.Rule{Pattern: "/public", Public: true}, route.Rule{Pattern: "GET /usage", ShowUsage: true})
+			r := withoutPolicy(t, policy, setup{}, route.Rule{Pattern: "/public", Public: true}, route.Rule{Pattern: "GET /usage", Respond: template.UsageDocument})
 			for i := range 60 {
 				r.wantStatus(t, 401, path, []string{madeUp(i), "without_the_prefix", ""}[i%3])
 			}

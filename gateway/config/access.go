@@ -120,7 +120,7 @@ func (o obstacle) String() string {
 
 // obstacles returns the limits that deny each of a customer's requests on a route.
 func (a *audience) obstacles(r *route.Rule, who customer) []obstacle {
-	if r.Unlimited || r.ShowUsage {
+	if r.Unlimited || r.Respond != nil && r.Cost == 0 {
 		return nil
 	}
 	all := slices.Concat(a.planObstacles(r, who.own), a.planObstacles(r, who.shared))

@@ -10,9 +10,9 @@ import (
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/gateway/internal/template"
 	"github.com/overten/sluice/gateway/internal/upstream"
 	"github.com/overten/sluice/gateway/route"
-	"github.com/overten/sluice/limiter/contract"
 	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 )
 
@@ -64,8 +64,8 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	// CORS is for pages in browsers.
 	CORS CORS
-	// Refusals replace the contract's texts for errors, by the contract's codes.
-	Refusals map[contract.Code]Refusal
+	// Responses set the headers of responses, and the status and the text of the gateway's errors.
+	Responses template.List
 	// Errors says what clients get of the upstream's errors, unless their route has a setting of its
 	// own. For the default, see [Config.ErrorsOn].
 	Errors route.Errors

@@ -16,18 +16,21 @@ type (
 	problem = yamlfile.Problem
 )
 
-// maxDepth is how deep a file may nest; a configuration needs four levels.
+// maxDepth is how deep a file may nest; a configuration needs six levels.
 const maxDepth = 16
 
 // maxRepeated is how many values the aliases of a file may stand for.
 const maxRepeated = 250_000
 
 // A decoder reads a configuration file. Its methods that store a value leave the old one if the field is absent or wrong.
-type decoder struct{ yamlfile.Decoder }
+type decoder struct {
+	yamlfile.Decoder
+	templateBytes int // of all templates so far
+}
 
 func newDecoder() *decoder {
 	format := yamlfile.Format{Name: "a configuration", MaxDepth: maxDepth, MaxRepeated: maxRepeated}
-	return &decoder{yamlfile.Decoder{Format: format, Lines: map[string]int{}}}
+	return &decoder{Decoder: yamlfile.Decoder{Format: format, Lines: map[string]int{}}}
 }
 
 // line returns the line of the field at path. If the file lacks that field, it returns that of the nearest field around it, or 0.

@@ -46,7 +46,7 @@ var heritableFields = []heritableField{
 
 func isAnyRoute(*route.Rule) bool    { return true }
 func needsKey(r *route.Rule) bool    { return !r.Public }
-func isForwarded(r *route.Rule) bool { return !r.ShowUsage }
+func isForwarded(r *route.Rule) bool { return r.Respond == nil }
 func isCounted(r *route.Rule) bool   { return isForwarded(r) && !r.Unlimited }
 func canRun(r *route.Rule) bool      { return isCounted(r) && needsKey(r) }
 func hasUsage(r *route.Rule) bool    { return r.Usage != "" }

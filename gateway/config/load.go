@@ -13,7 +13,6 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/configfile/textfile"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
-	"github.com/overten/sluice/limiter/contract"
 )
 
 // namedFiles read the files that a configuration names, by their paths as it has them.
@@ -53,7 +52,7 @@ func (d *decoder) parseConfig(data []byte, open namedFiles) (Config, []problem) 
 // topFields are the fields at the top level of the file.
 var topFields = []string{
 	"limiter", "target_only", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "key_from",
-	"anonymous", "trusted_proxies", "cors", "refusals", "errors", "sync_ceiling", "memory", "upstream_key_file",
+	"anonymous", "trusted_proxies", "cors", "responses", "refusals", "errors", "sync_ceiling", "memory", "upstream_key_file",
 	"upstream_key_header", "upstream_proxy", "on_denial", "charge", "models", "routes",
 }
 
@@ -104,7 +103,7 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	c.OnDenial = d.lockout(m.Get("on_denial"))
 	c.Charge = d.charge(m.Get("charge"))
 	d.cors(m.Get("cors"), &c.CORS)
-	d.refusals(m.Get("refusals"), c)
+	c.Responses = responseDecoder{d}.responses(m)
 	c.Errors = d.errors(m.Get("errors"))
 	proxies, _ := d.Items(m.Get("trusted_proxies"))
 	for _, f := range proxies {
@@ -158,30 +157,6 @@ func (d *decoder) cors(f field, c *CORS) {
 		d.Report(f, `origins is required: list the origins that may call the API, or use ["*"]`)
 	}
 	c.Origins = d.texts(m.Get("origins"), `must list at least one origin, or "*" for all origins`)
-}
-
-// refusals stores the entries of the mapping f in c.Refusals, which it makes if needed. The names in f are the codes of the
-// contract's errors. f may be absent. Unknown names and wrong types are reported as problems of d.
-func (d *decoder) refusals(f field, c *Config) {
-	var codes []string
-	for _, entry := range contract.Catalogue() {
-		codes = append(codes, string(entry.Code))
-	}
-	byCode, _ := d.Mapping(f, codes...)
-	for _, code := range codes {
-		m, ok := d.Mapping(byCode.Get(code), "message", "body", "type")
-		if !ok {
-			continue
-		}
-		var own Refusal
-		d.text(m.Get("message"), &own.Message)
-		d.text(m.Get("body"), &own.Body)
-		d.text(m.Get("type"), &own.Type)
-		if c.Refusals == nil {
-			c.Refusals = map[contract.Code]Refusal{}
-		}
-		c.Refusals[contract.Code(code)] = own
-	}
 }
 
 // duration stores a duration, such as 50ms, in *to. If f is absent, *to stays. It also stays if f is no duration, which is

@@ -14,6 +14,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/internal/template"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/limiter/contract"
@@ -96,8 +97,12 @@ routes:
 		KeyPrefixes: []string{"ab_", "sk_test_"},
 		Memory:      config.Memory{Prompts: 64 << 20, Connections: 1 << 30},
 		CORS:        config.CORS{Origins: []string{"https://app.example", "http://localhost:3000"}},
-		Refusals: map[contract.Code]config.Refusal{
-			contract.RateLimitExceeded: {Message: "Slow down."}, contract.Forbidden: {Body: "<p>No.", Type: "text/html"},
+		Responses: template.List{
+			{Field: "refusals.forbidden", When: template.When{Errors: []contract.Code{contract.Forbidden}}, Body: template.LiteralBody("<p>No.", "text/html")},
+			{
+				Field: "refusals.rate_limit_exceeded", When: template.When{Errors: []contract.Code{contract.RateLimitExceeded}},
+				Message: new(template.Literal("Slow down.")),
+			},
 		},
 		Anonymous: config.Anonymous{Tier: "low"},
 		TrustedProxies: []netip.Prefix{
@@ -354,9 +359,9 @@ func TestWrongPrices(t *testing.T) {
 func TestWrongUsageRoutes(t *testing.T) {
 	for fields, want := range map[string]string{
 		"pattern: GET /u, show: limits":              `show: must be usage, is "limits"`,
-		"pattern: /u, show: usage":                   "pattern: must start with GET",
-		"pattern: GET /u, show: usage, public: true": "public: a route with show cannot be public",
-		"pattern: GET /u, show: usage, cost: 2":      "show: the gateway serves this route itself",
+		"pattern: GET /u, show: usage, respond: {}":  "show: can't be combined with respond",
+		"pattern: GET /u, show: usage, public: true": "public: a route with respond or show cannot be public",
+		"pattern: GET /u, show: usage, run: true":    "the gateway serves a route with respond or show itself",
 	} {
 		if _, err := load(write(t, "routes: [{"+fields+"}]")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", fields, err, want)

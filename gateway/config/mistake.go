@@ -53,7 +53,7 @@ func (c advisor) mistakes() (all []Mistake) {
 			"use a longer key, or remove upstream_key_file if the upstream needs no key", "recommended_length", apikey.LongSecret)
 	}
 	return slices.Concat(all, c.lookupMistakes(), c.usageMistakes(), c.modelMistakes(),
-		c.keyFromMistakes(), c.lockoutMistakes(), c.chargeMistakes())
+		c.keyFromMistakes(), c.lockoutMistakes(), c.chargeMistakes(), c.responseMistakes())
 }
 
 // LimitingOffWarning is logged while limiting is switched off.

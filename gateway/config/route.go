@@ -2,8 +2,6 @@ package config
 
 import (
 	"fmt"
-	"net/http"
-	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -54,7 +52,7 @@ func (w *writtenRoute) names(field string) bool { return w.fields.Get(field).Giv
 func (d routeDecoder) route(f field) writtenRoute {
 	var r route.Rule
 	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "also",
-		"api", "usage", "plain_usage", "max_answer_reservation", "show", "errors", "host")
+		"api", "usage", "plain_usage", "max_answer_reservation", "respond", "show", "errors", "host")
 	if ok && !m.Get("pattern").Given() {
 		d.Report(f, "pattern is required")
 	}
@@ -65,14 +63,10 @@ func (d routeDecoder) route(f field) writtenRoute {
 	r.API = modelapi.API(d.nameOrNone(m.Get("api")))
 	r.Usage, r.PlainUsage = d.nameOrNone(m.Get("usage")), d.nameOrNone(m.Get("plain_usage"))
 	d.number(m.Get("max_answer_reservation"), int64(limiter.MaxCost), &r.MaxAnswerReservation)
-	var show string
-	if f := m.Get("show"); d.text(f, &show) && show != "usage" {
-		d.Report(f, "must be usage, is %q", show)
-	}
-	r.ShowUsage = show != ""
+	r.Respond = responseDecoder(d).respond(m)
 	r.Errors, r.Host = d.errors(m.Get("errors")), d.host(m.Get("host"))
 	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" {
-		r.MetersOnly = true
+		r.MetersOnly = r.Respond == nil
 	} else {
 		d.number(cost, int64(limiter.MaxCost), &r.Cost)
 	}
@@ -111,7 +105,7 @@ func (c validator) routeProblems() []problem {
 	for i, r := range c.Routes {
 		at := yamlfile.Index("routes", i)
 		found = append(found, within(at, r.MeterProblems())...)
-		found = append(found, showProblems(at, &r)...)
+		found = append(found, c.respondProblems(at, &r)...)
 		found = append(found, c.alsoProblems(at+".also", &r)...)
 		found = append(found, c.addedMeterProblems(at, &r)...)
 		if r.Unlimited && r.Run {
@@ -146,22 +140,6 @@ func (c validator) routeProblems() []problem {
 	}
 	_, bad := route.NewTable(c.Routes)
 	return append(c.explainInherited(found), within("routes", bad)...)
-}
-
-// showProblems returns the problems of a route with ShowUsage. at is its path in the file.
-func showProblems(at string, r *route.Rule) []problem {
-	switch fields := strings.Fields(r.Pattern); {
-	case !r.ShowUsage:
-	case len(fields) > 0 && fields[0] != http.MethodGet:
-		return []problem{{Field: at + ".pattern", Text: "must start with GET on a route with show, such as GET /v1/usage"}}
-	case r.Public:
-		return []problem{{Field: at + ".public", Text: "a route with show cannot be public, because it shows the usage of an API key: remove public"}}
-	case r.Run || r.Unlimited || r.Cost > 0 || r.CostHeader != "" || len(r.MeterNames()) > 0 || len(r.Also) > 0 || r.Errors == route.PassErrors ||
-		r.Host == route.KeepHost:
-		return []problem{{Field: at + ".show", Text: "the gateway serves this route itself and does not count it: " +
-			"remove all fields except pattern, api and tiers"}}
-	}
-	return nil
 }
 
 // within returns the problems of the field at.

@@ -78,7 +78,6 @@ func (c validator) problems() []problem {
 	}
 	found = append(found, c.Memory.problems()...)
 	found = append(found, c.CORS.problems()...)
-	found = append(found, c.refusalProblems()...)
 	if c.Policy == nil {
 		report("policy", "is required")
 		return found
@@ -100,7 +99,7 @@ func (c validator) problems() []problem {
 	case err != nil:
 		report("anonymous.tier", "%v", err)
 	}
-	return slices.Concat(found, c.modelProblems(), c.routeProblems(), c.lockoutProblems(), c.chargeProblems())
+	return slices.Concat(found, c.modelProblems(), c.routeProblems(), c.lockoutProblems(), c.chargeProblems(), c.responseProblems())
 }
 
 // tierProblems returns the problems of the tiers that may use a route or a model. at is their field.

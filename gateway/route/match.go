@@ -23,7 +23,7 @@ func (t *Table) Match(r *http.Request, inForm override.Methods) (rule *Rule, ok 
 	if rule, ok = t.matchReading(r.Method, path); !ok || !isWellFormed(r.Method, path) {
 		return rule, false
 	}
-	if rule.ShowUsage { // no upstream reads the request
+	if rule.Respond != nil { // no upstream reads the request
 		return rule, true
 	}
 	paths, ok := pathmatch.Readings(room[:0], path)
@@ -97,7 +97,7 @@ func (t *Table) tellApart(methods override.Methods) []string {
 	})
 }
 
-// overlooked are the spellings in which the gateway serves its own route for usage.
+// overlooked are the spellings in which the gateway serves a route with Respond.
 const overlooked = pathmatch.Escapes | pathmatch.DoubledSlash | pathmatch.EndSlash
 
 // matchReading returns a route with the rules of all patterns that the path is a spelling of, and false
@@ -111,7 +111,7 @@ func (t *Table) matchReading(method, path string) (*Rule, bool) {
 	// The path is probably meant for a pattern that it respells, so that one gives the other settings.
 	likeliest := slices.MaxFunc(candidates, func(a, b pathmatch.Candidate) int { return cmp.Compare(a.Spelling, b.Spelling) })
 	route, ok := &t.routes[likeliest.ID()], true
-	if route.ShowUsage && len(candidates) == 1 && likeliest.Spelling&^overlooked == 0 {
+	if route.Respond != nil && len(candidates) == 1 && likeliest.Spelling&^overlooked == 0 {
 		return route, true
 	}
 	for _, c := range candidates {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/client/admit/modelapi"
+	"github.com/overten/sluice/gateway/internal/template"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -46,9 +47,9 @@ type Rule struct {
 	// MaxAnswerReservation caps the tokens that are reserved for each answer, up to 1,000,000,000.
 	// 0: no cap. It needs Usage.
 	MaxAnswerReservation uint32
-	// ShowUsage: the gateway itself answers, with the usage of the key and its organization. The
-	// pattern's method must be GET, and only API and Tiers may be set too.
-	ShowUsage bool
+	// Respond, unless it is nil, is the response that the gateway itself sends in place of the upstream's.
+	// Only API, Tiers and Cost may be set too, and a Cost of 0 then counts nothing.
+	Respond template.List
 	// Errors overrides the gateway's setting for this route, unless it is empty.
 	Errors Errors
 	// Host is the header Host that the upstream gets. If it is empty, the gateway chooses.

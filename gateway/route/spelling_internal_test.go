@@ -14,6 +14,7 @@ import (
 
 	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/gateway/internal/override"
+	"github.com/overten/sluice/gateway/internal/template"
 )
 
 func TestRulesOfRespelledPaths(t *testing.T) {
@@ -26,7 +27,7 @@ func TestRulesOfRespelledPaths(t *testing.T) {
 		{Pattern: "/files/{id}", Public: true}, {Pattern: "/files/secret", Tiers: pro},
 		{Pattern: "/café/v1.0", Cost: 4, Public: true},
 		{Pattern: "/search", MetersOnly: true, Meters: map[string]uint32{"search": 1}},
-		{Pattern: "GET /usage", ShowUsage: true, Tiers: pro},
+		{Pattern: "GET /usage", Respond: template.UsageDocument, Tiers: pro},
 	})
 	if len(problems) > 0 {
 		t.Fatal(problems)
@@ -44,7 +45,7 @@ func TestRulesOfRespelledPaths(t *testing.T) {
 		{Tiers: pro}:                    {"/files/Secret", "/files/secret.json", "/files/s%65cret", "/Usage", "/usage.csv"},
 		{Cost: 4, Public: true}:         {"/caf%C3%A9/v1.0", "/caf%c3%a9/v1.0"},
 		{Cost: 4}:                       {"/CAF%C3%89/v1.0", "/caf%C3%A9/v1.0.json"},
-		{ShowUsage: true, Tiers: pro}:   {"/usage", "/usage/"},
+		{Respond: template.UsageDocument, Tiers: pro}: {"/usage", "/usage/"},
 
 		{Meters: map[string]uint32{"search": 1}}: {"/Search"},
 	} {

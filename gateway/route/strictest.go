@@ -11,7 +11,7 @@ import (
 // such as Host, are those of a.
 func strictest(a, b *Rule) (*Rule, bool) {
 	both := *a
-	both.ShowUsage = false
+	both.Respond = nil
 	both.Public = a.Public && b.Public
 	both.Unlimited = a.Unlimited && b.Unlimited
 	both.Run = a.Run || b.Run

@@ -29,7 +29,8 @@ var durationUnits = func() map[string]time.Duration {
 	return units
 }()
 
-func parseDuration(text string) (time.Duration, error) {
+// ParseDuration reads a duration as people write it, such as 1m, 30 seconds or 1d.
+func ParseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
 	}
@@ -76,7 +77,7 @@ func (d *Decoder) Duration(f Field) (time.Duration, bool) {
 	if !f.Given() {
 		return 0, false
 	}
-	length, err := parseDuration(normalize(f.Value.Value))
+	length, err := ParseDuration(normalize(f.Value.Value))
 	if errors.Is(err, errSyntax) {
 		d.Report(f, "must be a duration with a unit, such as 1m, 500ms or 1d")
 	} else if err != nil {

@@ -67,6 +67,7 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 	printKeyRules(w, c)
 	printAddressRule(w, c)
 	printErrorRules(w, c)
+	printSamples(w, c)
 	if c.UpstreamKey != "" {
 		fmt.Fprintln(w, "only customers get the upstream's API key: a key that is neither listed nor found by a lookup gets 401, except on public routes")
 	}
@@ -114,8 +115,10 @@ func inheritanceText(r *route.Rule) string {
 // costText says what a request on the route takes from its limits.
 func costText(c *config.Config, r *route.Rule) string {
 	switch {
-	case r.ShowUsage:
-		return "nothing, and shows the key's usage"
+	case r.Respond != nil && r.Cost == 0:
+		return "nothing, and the gateway responds itself"
+	case r.Respond != nil:
+		return fmt.Sprint(r.Cost, ", and the gateway responds itself")
 	case r.Unlimited:
 		return "nothing"
 	case c.LimitingOff:
