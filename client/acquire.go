@@ -128,7 +128,7 @@ func (r *AcquireRequest) proto() *sluicev1.AcquireRequest {
 		Key: r.Key, Tier: tierText(r.Tier, r.Limits), RunId: runID, TaskId: r.TaskID, TtlMs: uint32(cmp.Or(r.TTL, DefaultTTL).Milliseconds()),
 		RequestCost: copyOf(r.RequestCost), Meters: r.Meters.proto(), WithoutSlot: r.WithoutSlot, Organization: r.Organization,
 		Quota: quotaProto(r.Quota), MinMeters: r.MinMeters.proto(), Estimates: r.estimatesProto(), CustomersOnly: r.CustomersOnly,
-		KeyOnly: r.KeyOnly,
+		KeyOnly: r.KeyOnly, Explain: r.Explain,
 	}
 }
 

@@ -88,18 +88,24 @@ func acquisitionOf(c *peer.Call, tier *limiter.Tier) limiter.Acquisition {
 	a := limiter.Acquisition{
 		Key: c.Key, Tier: tier, Run: c.Run, RunID: c.RunID, TaskID: c.TaskID, RequestID: c.RequestID, TTL: c.TTL, Nonce: c.Nonce,
 		Cost: costOf(c), NoSlot: c.NoSlot, Peek: c.Peek, Pending: c.Pending, Last: c.Last, AnyTier: c.AnyTier,
-		Uncounted: c.Uncounted, Estimates: c.Estimates, Sponsor: c.Sponsor,
+		Uncounted: c.Uncounted, Estimates: c.Estimates, Sponsor: c.Sponsor, Explain: c.Explain,
 	}
 	if len(c.Meters) > 0 {
-		a.Meters, a.Windows = new(slices.Clone(c.Meters)), new([]limiter.WindowState)
+		a.Meters = new(slices.Clone(c.Meters))
+	}
+	if len(c.Meters) > 0 || c.Explain {
+		a.Windows = new([]limiter.WindowState)
 	}
 	return a
 }
 
-// metersOf returns what a table has said of the meters and windows of an acquisition with meters.
-func metersOf(a *limiter.Acquisition) (limiter.Meters, []limiter.WindowState) {
-	if a.Meters == nil {
-		return nil, nil
+// metersOf returns what a table has said of the meters and windows of an acquisition.
+func metersOf(a *limiter.Acquisition) (meters limiter.Meters, windows []limiter.WindowState) {
+	if a.Meters != nil {
+		meters = *a.Meters
 	}
-	return *a.Meters, *a.Windows
+	if a.Windows != nil {
+		windows = *a.Windows
+	}
+	return meters, windows
 }

@@ -39,7 +39,7 @@ type denialShard struct {
 
 type denial struct {
 	limiter.Decision
-	windows []limiter.WindowState // of a call with meters, as the next two
+	windows []limiter.WindowState // of a call with Explain or meters
 	meters  limiter.Meters
 	cost    uint32
 	tier    string
@@ -55,9 +55,14 @@ func (d *denials) shard(k limiter.Key) *denialShard {
 	return &d.shards[lo%uint64(len(d.shards))]
 }
 
-// isRepeatable reports whether c checks one unit of each limit, as a peek does too, and wants no windows.
+// isRepeatable reports whether c checks one unit of each limit, as a peek does too. A read of usage
+// is not repeatable, because it is about the present numbers.
 func isRepeatable(c *peer.Call) bool {
-	return c.Kind == peer.Check && c.Cost <= 1 && !c.Explain && !slices.ContainsFunc(c.Meters, func(m limiter.Meter) bool { return m.Cost > 1 })
+	largest := limiter.Cost(c.Cost)
+	for i := range c.Meters {
+		largest = max(largest, c.Meters[i].Cost)
+	}
+	return c.Kind == peer.Check && (largest == 1 || largest == 0 && !c.Explain)
 }
 
 // isOf reports whether the denial is that of a call like c, which is repeatable.
@@ -92,8 +97,9 @@ func (d *denials) note(c *peer.Call, a *peer.Answer, asked, came limiter.Instant
 		if asked < s.forgot {
 			return
 		}
+		kept := aged(*a, 0)
 		next := denial{
-			Decision: of, windows: a.Windows, meters: slices.Clone(a.Meters), cost: c.Cost, tier: c.Tier, quota: c.TierQuota(),
+			Decision: of, windows: kept.Windows, meters: kept.Meters, cost: c.Cost, tier: c.Tier, quota: c.TierQuota(),
 			came: came, until: asked.Add(min(of.RetryAfter, maxRepeatedFor)), since: came, ends: asked.Add(of.RetryAfter - time.Millisecond),
 		}
 		if old, ok := s.denied[c.Key]; ok && old.isOf(c) && old.continuesAt(came) {
@@ -127,7 +133,7 @@ func (d *denials) forgetAll(now limiter.Instant) {
 }
 
 // find returns the denial to repeat for a call, with its waits as they are now; false if there is none. The caller may change the
-// answer's Meters, but not its Windows, which are shared. It locks the key's shard.
+// answer. It locks the key's shard.
 func (d *denials) find(c *peer.Call, now limiter.Instant) (peer.Answer, bool) {
 	if !isRepeatable(c) {
 		return peer.Answer{}, false
@@ -139,13 +145,36 @@ func (d *denials) find(c *peer.Call, now limiter.Instant) (peer.Answer, bool) {
 	if !ok || !known.isOf(c) || now >= known.until || !c.CheckID.IsZero() && now.Sub(known.since) < limiter.RepeatWindow {
 		return peer.Answer{}, false
 	}
-	a := peer.Answer{Decision: known.Decision, Windows: known.windows, Meters: slices.Clone(known.meters)}
-	passed := max(now.Sub(known.came), 0).Truncate(time.Millisecond) // the caller may have read the clock before the answer came
-	shorten(&a.Decision, passed)
-	for i := range a.Meters {
-		shorten(&a.Meters[i].Decision, passed)
+	a := peer.Answer{Decision: known.Decision, Meters: known.meters}
+	if c.Explain || len(c.Meters) > 0 { // a denial with meters always lists its windows
+		a.Windows = known.windows
 	}
-	return a, true
+	if c.Explain && len(c.Meters) == 0 && len(a.Windows) == 0 {
+		return peer.Answer{}, false
+	}
+	passed := max(now.Sub(known.came), 0).Truncate(time.Millisecond) // the caller may have read the clock before the answer came
+	return aged(a, passed), true
+}
+
+// aged returns a deep copy of a denial, with the time that has passed taken off its waits.
+func aged(a peer.Answer, passed time.Duration) peer.Answer {
+	shorten(&a.Decision, passed)
+	a.Windows, a.Meters = agedWindows(a.Windows, passed), slices.Clone(a.Meters)
+	for i := range a.Meters {
+		m := &a.Meters[i]
+		shorten(&m.Decision, passed)
+		m.Windows = agedWindows(m.Windows, passed)
+	}
+	return a
+}
+
+func agedWindows(windows []limiter.WindowState, passed time.Duration) []limiter.WindowState {
+	windows = slices.Clone(windows)
+	for i := range windows {
+		w := &windows[i]
+		w.Reset, w.RetryAfter, w.WarmUp = max(w.Reset-passed, 0), max(w.RetryAfter-passed, 0), max(w.WarmUp-passed, 0)
+	}
+	return windows
 }
 
 // shorten takes the time that has passed since d was decided off its waits.

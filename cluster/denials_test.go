@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -47,6 +48,32 @@ func TestCachedDenialKeepsItsEarlyRetry(t *testing.T) {
 		if got, ok := d.find(c, limiter.Instant(time.Second/2)); !ok || got.Decision.EarlyRetryAfter != want {
 			t.Errorf("%+v, %v, want an early retry after %v", got, ok, want)
 		}
+	}
+}
+
+func TestDenialIsRepeatedWithItsWindows(t *testing.T) {
+	plain, explained := &peer.Call{Kind: peer.Check, Tier: "t", Cost: 1}, &peer.Call{Kind: peer.Check, Tier: "t", Cost: 1, Explain: true}
+	var d denials
+	d.note(plain, deniedFor(time.Minute), 0, 0, true)
+	if got, ok := d.find(explained, 0); ok {
+		t.Errorf("a denial without windows answers a call with Explain: %+v", got)
+	}
+	a := deniedFor(time.Minute)
+	a.Windows = []limiter.WindowState{{Used: 9, Reset: time.Hour}, {Used: 5, Reset: time.Minute, RetryAfter: time.Minute}}
+	d.note(explained, a, 0, 0, true)
+	clear(a.Windows)
+	const passed = 400 * time.Millisecond
+	want := []limiter.WindowState{{Used: 9, Reset: time.Hour - passed}, {Used: 5, Reset: time.Minute - passed, RetryAfter: time.Minute - passed}}
+	for range 2 {
+		if got, _ := d.find(explained, limiter.Instant(passed)); !slices.Equal(got.Windows, want) {
+			t.Errorf("got %+v, want %+v", got.Windows, want)
+		}
+	}
+	if got, ok := d.find(plain, 0); !ok || got.Windows != nil {
+		t.Errorf("without Explain: %+v, %v", got, ok)
+	}
+	if got, ok := d.find(&peer.Call{Kind: peer.Check, Tier: "t", Explain: true}, 0); ok {
+		t.Errorf("a read of usage gets %+v", got)
 	}
 }
 

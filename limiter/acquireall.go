@@ -57,6 +57,7 @@ func (t *Table) acquireAllLocked(runs []acquiredKey, now Instant) (granted bool)
 	granted = granted && t.makeRoom(runs)
 	for i := range runs {
 		runs[i].conclude(t, granted)
+		runs[i].listWindows()
 	}
 	return granted
 }
@@ -201,11 +202,10 @@ func (r *acquiredKey) conclude(t *Table, granted bool) {
 
 // concludeMeters completes the answers of the meters, and sets the Exactness of r.answer to the least sure of key and meters.
 // granted says that the whole call is granted: if the run then gets a new lease that no limit is against, concludeMeters reserves
-// and counts the meters' costs. After a denial by a window or meter it fills *r.Windows, if that is wanted. Call it before
-// Table.grant, with the partition locked and r.Cost not nil.
+// and counts the meters' costs. Call it before Table.grant,
+// with the partition locked and r.Cost not nil.
 func (r *acquiredKey) concludeMeters(granted bool) {
 	g, takes := &r.answer.Grant, granted && r.takesUnits()
-	limited := g.Reason == ReasonRateLimited || g.Reason == ReasonCostExceedsLimit
 	for i := range r.meters {
 		m := &r.meters[i]
 		switch {
@@ -217,13 +217,27 @@ func (r *acquiredKey) concludeMeters(granted bool) {
 		case takes && m.Cost > 0:
 			m.reserve(&r.Acquisition)
 		}
-		m.conclude(takes, limited)
+		m.conclude(takes, r.wantsWindows())
 		r.ev.exactness = max(r.ev.exactness, m.Exactness)
 	}
 	g.Exactness = max(g.Exactness, r.ev.exactness)
 	g.Decision.Exactness = g.Exactness
-	if limited && r.Windows != nil {
-		*r.Windows = r.ev.windowStates(&r.partition.state, *r.Cost, r.ev.unasked)
+}
+
+// isLimited reports whether a window or a meter is against the acquisition.
+func (r *acquiredKey) isLimited() bool {
+	return r.answer.Reason == ReasonRateLimited || r.answer.Reason == ReasonCostExceedsLimit
+}
+
+func (r *acquiredKey) wantsWindows() bool {
+	return r.Explain || r.isLimited() && len(r.Meters.list()) > 0
+}
+
+// listWindows fills *r.Windows if that is wanted. Call it after conclude, so that the states include
+// the run's units.
+func (r *acquiredKey) listWindows() {
+	if r.Windows != nil && r.Cost != nil && r.answer.Err == nil && r.wantsWindows() {
+		*r.Windows = r.ev.windowStates(&r.partition.state, *r.Cost, r.ev.unasked || !r.isLimited())
 	}
 }
 

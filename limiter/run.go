@@ -53,7 +53,10 @@ type Acquisition struct {
 	// "requests" for Cost. With nil, all meters are estimates. So is the Cost of a reservation, unless it
 	// is a single unit next to meters.
 	Estimates *[]string
-	// Windows gets the states of the tier's windows if these or a meter deny an acquisition with Meters. It may be nil.
+	// Explain asks for Windows and for the Windows of each meter, whatever the verdict. It needs a Cost or Meters.
+	Explain bool
+	// Windows gets the states of the tier's windows with Explain, and if these or a meter deny an acquisition with
+	// Meters. It may be nil.
 	Windows *[]WindowState
 	// Sponsor is as in KeyCheck.
 	Sponsor Sponsor

@@ -119,7 +119,8 @@ func (r *rules) grant(req *sluicev1.AcquireRequest, inUse uint32) *sluicev1.Acqu
 	}
 	noSlot := inUse >= res.GetLimit() && !req.GetWithoutSlot()
 	if req.RequestCost != nil || r.reason != client.NotDenied {
-		d := r.decide(&sluicev1.CheckRequest{Tier: req.GetTier(), Cost: new(req.GetRequestCost()), Meters: req.GetMeters()}, noSlot)
+		check := &sluicev1.CheckRequest{Tier: req.GetTier(), Cost: new(req.GetRequestCost()), Meters: req.GetMeters(), Explain: req.GetExplain()}
+		d := r.decide(check, noSlot)
 		if req.RequestCost != nil {
 			res.Decision = d
 		}

@@ -40,7 +40,7 @@ type Call struct {
 
 	Cost    uint32 // in units. Check; Acquire and Release: if HasCost
 	HasCost bool   // Acquire: the windows of the tier count too, even if Cost is 0. Release: Cost is what the run has really cost
-	Explain bool   // Check: the answer is to have Windows
+	Explain bool   // Check, Acquire: the answer is to have Windows. Nodes of 0.6.0 ignore it for a run
 	Peek    bool   // Check and Acquire of a call over several keys: decide, and take nothing. It is not sent for a Check
 
 	// CheckID is set for a plain or pending check that has an idempotency key.
@@ -140,7 +140,7 @@ var ErrOverloaded = errors.New("the node that decides is overloaded: nothing was
 type Answer struct {
 	// Decision and Grant.Decision have no Permit if another node has answered: it has checked its permit itself.
 	Decision limiter.Decision      // Check
-	Windows  []limiter.WindowState // Check, if Call.Explain; Check and Acquire with meters, if a limit denies them
+	Windows  []limiter.WindowState // with Call.Explain, and if a limit denies a call with meters
 	Meters   limiter.Meters        // one for each of the call's. Names are not sent, and costs only if they are Fitted
 	Grant    limiter.Grant         // Acquire
 	Left     time.Duration         // Renew: until the lease expires

@@ -87,7 +87,7 @@ func RefundCall(k limiter.Key, units limiter.Cost, per time.Duration) *Call {
 // ClaimReportCall returns the call that claims one of the reports that a key expects, and reads how
 // many units the key has left. The caller sets its Deadline.
 func ClaimReportCall(k limiter.Key, tier *limiter.Tier) *Call {
-	// With Explain the call reaches the holder even if the sender remembers a denial.
+	// As a read of usage, the call reaches the holder even if the sender remembers a denial.
 	return &Call{Kind: Check, Key: k, Tier: tier.Ref(), Of: tier, Explain: true, ClaimsReport: true}
 }
 

@@ -63,10 +63,13 @@ func (f *Limiter) countMeterLocked(key, name string, units int64) {
 
 // addMetersLocked adds the meters of req to d, the decision of the windows about it. counted says that the windows have
 // counted req. Then the meters count it too; or one of them denies it, and the windows get their units back. A meter that
-// denies makes d a denial. If counted is false, nothing is counted or given back. It does nothing for a request without meters,
-// or if Limiter.Decide has set them. minimums are the request's min_meters. f.mu must be locked.
+// denies makes d a denial. If counted is false, nothing is counted or given back. Without meters it only lists the windows for explain.
+// It does nothing if Limiter.Decide has set the meters. minimums are the request's min_meters. f.mu must be locked.
 func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, minimums map[string]uint32, d *sluicev1.Decision, counted bool) {
 	meters := req.GetMeters()
+	if len(meters) == 0 && req.GetExplain() && f.Decide == nil {
+		f.explainLocked(CountedKey(req), d)
+	}
 	if len(meters) == 0 || d.Meters != nil {
 		return
 	}
@@ -185,7 +188,7 @@ func (f *Limiter) explainLocked(key string, d *sluicev1.Decision) {
 		d.Windows = []*sluicev1.WindowState{{
 			Limit: d.GetLimit(), PerMs: minute, Used: d.GetLimit() - d.GetRemaining(), Remaining: d.GetRemaining(), ResetAfterMs: d.GetResetAfterMs(),
 		}}
-		if d.GetDeniedBy() == contract.Requests {
+		if d.GetDeniedBy() == contract.Requests || d.Meters == nil {
 			d.Windows[0].RetryAfterMs = d.RetryAfterMs
 		}
 	}
@@ -219,7 +222,9 @@ func (f *Limiter) addMetersToRunLocked(req *sluicev1.AcquireRequest, res *sluice
 
 // checkOf returns the check for cost units and the meters of a run.
 func checkOf(req *sluicev1.AcquireRequest, cost uint32) *sluicev1.CheckRequest {
-	return &sluicev1.CheckRequest{Key: req.GetKey(), Tier: req.GetTier(), Organization: req.GetOrganization(), Cost: &cost, Meters: req.GetMeters()}
+	return &sluicev1.CheckRequest{
+		Key: req.GetKey(), Tier: req.GetTier(), Organization: req.GetOrganization(), Cost: &cost, Meters: req.GetMeters(), Explain: req.GetExplain(),
+	}
 }
 
 // costOf returns the units that a check takes of the windows: 1 if it does not say.

@@ -304,8 +304,10 @@ type CheckRequest struct {
 	// If the request has `meters`, a cost of 0 skips the tier's request limits instead, so that only
 	// the meters can deny the request.
 	Cost *uint32 `protobuf:"varint,3,opt,name=cost,proto3,oneof" json:"cost,omitempty"`
-	// Set this to get the state of every window in `Decision.windows`. If the check counts nothing, it
-	// only reads the key's usage, and leaves out the organization of a key with limits of its own.
+	// Set this to get the state of every window in `Decision.windows`. It doesn't change the decision
+	// of a request that counts something. If the check counts nothing, and no other check of a
+	// `CheckAll` does, it only reads the key's usage, and leaves out the organization of a key with
+	// limits of its own.
 	Explain bool `protobuf:"varint,4,opt,name=explain,proto3" json:"explain,omitempty"`
 	// Optional. An ID for this check in the node's log, like the metadata `x-request-id`. It must be
 	// 1 to 128 characters from `[A-Za-z0-9._-]`, or it is ignored. Use it in `CheckBatch`,
@@ -572,6 +574,9 @@ type Decision struct {
 	WouldDeny *WouldDeny `protobuf:"bytes,16,opt,name=would_deny,json=wouldDeny,proto3,oneof" json:"would_deny,omitempty"`
 	// True if the key's tier is a dry run, and otherwise not set. If any decision in a call has
 	// `would_deny`, dry-run tiers count nothing for that call.
+	//
+	// If only one of a key and its organization has such a tier, the decision has the numbers of the
+	// enforced limits wherever there are any. The field is then set only if `limit` is the dry run's.
 	Shadow *bool `protobuf:"varint,17,opt,name=shadow,proto3,oneof" json:"shadow,omitempty"`
 	// The partition that counts this key. It is set only over gRPC, and only if the node had to
 	// forward the request. To save that hop, remember the partition, and send the key's next requests
@@ -2070,7 +2075,10 @@ type AcquireRequest struct {
 	// other keys. It has no effect on other keys.
 	KeyOnly bool `protobuf:"varint,16,opt,name=key_only,json=keyOnly,proto3" json:"key_only,omitempty"`
 	// Optional. Gives the key a separate count, as in `CheckRequest.scope`.
-	Scope         string `protobuf:"bytes,17,opt,name=scope,proto3" json:"scope,omitempty"`
+	Scope string `protobuf:"bytes,17,opt,name=scope,proto3" json:"scope,omitempty"`
+	// Set this to get the state of every window in `Decision.windows`, for a grant as for a denial.
+	// It has no effect without `request_cost` or `meters`, and never changes the decision.
+	Explain       bool `protobuf:"varint,18,opt,name=explain,proto3" json:"explain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2222,6 +2230,13 @@ func (x *AcquireRequest) GetScope() string {
 		return x.Scope
 	}
 	return ""
+}
+
+func (x *AcquireRequest) GetExplain() bool {
+	if x != nil {
+		return x.Explain
+	}
+	return false
 }
 
 // The result of one acquisition. It is the response of `Acquire`, and an item in the response of
@@ -3203,7 +3218,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\vacquire_all\x18\x06 \x01(\v2\x1d.sluice.v1.AcquireAllResponseH\x00R\n" +
 	"acquireAll\x126\n" +
 	"\arelease\x18\a \x01(\v2\x1a.sluice.v1.ReleaseResponseH\x00R\areleaseB\b\n" +
-	"\x06result\"\xd6\x06\n" +
+	"\x06result\"\xf0\x06\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -3223,7 +3238,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\testimates\x18\x0e \x01(\v2\x15.sluice.v1.MeterNamesH\x01R\testimates\x88\x01\x01\x12%\n" +
 	"\x0ecustomers_only\x18\x0f \x01(\bR\rcustomersOnly\x12\x19\n" +
 	"\bkey_only\x18\x10 \x01(\bR\akeyOnly\x12\x14\n" +
-	"\x05scope\x18\x11 \x01(\tR\x05scope\x1a9\n" +
+	"\x05scope\x18\x11 \x01(\tR\x05scope\x12\x18\n" +
+	"\aexplain\x18\x12 \x01(\bR\aexplain\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +

@@ -117,12 +117,12 @@ func (c *Call) callOf(it *resolved, room *peer.Call) *peer.Call {
 	if call == nil {
 		call = room
 		call.Kind, call.Key, call.Tier, call.Of = peer.Check, it.key, it.tier.Ref(), it.tier
-		call.Cost, call.Explain, call.CheckID = uint32(it.cost), it.explain, it.checkID()
+		call.Cost, call.CheckID = uint32(it.cost), it.checkID()
 	} else if call.Kind == peer.Acquire {
 		it.bind(call, &c.service.Hasher)
 		call.RequestID = strings.Clone(c.RequestID()) // the lease outlives the request's headers
 	}
-	call.Deadline, call.Trace, call.Peek = c.Deadline(), c.trace(), it.peek
+	call.Deadline, call.Trace, call.Peek, call.Explain = c.Deadline(), c.trace(), it.peek, it.explain
 	call.ExpectsReport, call.MayBeReport = it.expectsReport, it.ofRule && it.cost > 1
 	call.IsOrganization, call.Sponsor = it.countsForOrganization(), it.sponsor
 	call.Meters = slices.Clone(it.meters) // the call may wait to be sent after the item's memory is used again

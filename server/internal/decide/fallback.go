@@ -29,7 +29,7 @@ func (r *resolver) fallBackIfUnverified(it *resolved) {
 		return
 	}
 	// Unless a gateway reads usage, it peeks to learn whether it may serve a request.
-	if !r.isPeek(it) || !it.explain && r.callerIsGateway() {
+	if !r.isPeek(it) || !it.readsUsage() && r.callerIsGateway() {
 		r.use(it, it.plan.Fallback(r.rules.policy))
 		it.explainIfNeeded()
 	}
@@ -45,15 +45,15 @@ func (r *resolver) amendFallback(it *resolved, result *Result) {
 	case account.HidesDenial(wait, result.FullRetryAfter, it.deniedCalendar(result) != sluicev1.Calendar_CALENDAR_UNSPECIFIED):
 		denyAsUnverified(result)
 	}
-	hideLongReset(&result.Decision)
+	hideLongReset(&result.Decision, &result.Windows)
 	for i := range result.Meters {
-		hideLongReset(&result.Meters[i].Decision)
+		hideLongReset(&result.Meters[i].Decision, &result.Meters[i].Windows)
 	}
 }
 
-func hideLongReset(d *limiter.Decision) {
+func hideLongReset(d *limiter.Decision, windows *[]limiter.WindowState) {
 	if account.HidesNumbers(d.Remaining, d.Reset) {
-		d.Limit = 0
+		d.Limit, *windows = 0, nil
 		d.SetReset(0)
 	}
 }

@@ -30,7 +30,7 @@ type Item struct {
 	RequestID string // for the log, of an item in a batch that has an id of its own
 	Cost      uint32
 	HasCost   bool // without a cost a check takes 1 unit, and a run none
-	Explain   bool // Result.Windows is wanted; not for a run
+	Explain   bool // Result.Windows is wanted
 	Period    bool // Result.Per is wanted; not for a run
 	// ExpectsReport says that the real cost of a check may be reported later: see [Service.ClaimReports].
 	ExpectsReport bool
@@ -77,6 +77,11 @@ func (item *Item) countedKey() string {
 	return item.Key + "/" + item.Scope
 }
 
+// counts reports whether the item takes a slot or any units if it is allowed.
+func (item Item) counts() bool {
+	return item.Run != nil || !item.HasCost || item.Cost > 0 || takesAny(item.Meters)
+}
+
 // namesOrganization reports whether the item's key is the ID of an organization.
 func (item Item) namesOrganization() bool { return item.Tier == policy.OrganizationTier }
 
@@ -118,10 +123,11 @@ type Result struct {
 	WouldDeny        *WouldDeny            // nil unless the request passes only because the item's tier is a shadow
 	Err              error
 
-	DeniedCalendar sluicev1.Calendar // the kind of calendar window whose period must end before the request passes
-	Subject        contract.Subject  // whose limit or status denied the request
-	Shadow         bool              // the item's tier is a shadow
-	NotACustomer   bool              // only Item.CustomersOnly denies the item, and the gateway will ask again
+	DeniedCalendar  sluicev1.Calendar // the kind of calendar window whose period must end before the request passes
+	Subject         contract.Subject  // whose limit or status denied the request
+	Shadow          bool              // Limit is a shadow tier's or, if it is 0, all tiers of the item are shadows
+	OverShadowLimit bool              // a shadow tier has counted nothing because of its limits, even if WouldDeny is nil
+	NotACustomer    bool              // only Item.CustomersOnly denies the item, and the gateway will ask again
 
 	// MaxBody and TierMeters describe the item's tier to sluice gateway, which may not have the policy.
 	// They are zero for other callers. TierMeters is set only if the item reads usage.

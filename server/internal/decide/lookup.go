@@ -79,7 +79,7 @@ func (r *resolver) callerIsGateway() bool {
 // describeTier adds the settings of the item's tier that a gateway without the policy needs.
 func (r *resolver) describeTier(it *resolved, result *Result) {
 	maxBody := it.plan.MaxBody(r.rules.policy)
-	if maxBody == 0 && !it.explain || !r.callerIsGateway() {
+	if maxBody == 0 && !it.readsUsage() || !r.callerIsGateway() {
 		return
 	}
 	result.MaxBody = maxBody

@@ -58,6 +58,7 @@ type resolved struct {
 	cost           limiter.Cost
 	explain        bool // the windows are needed
 	peek           bool // it is decided together with a key that the policy refuses, and takes nothing
+	ofCountedCall  bool // it is decided together with an item that counts something
 	period         bool
 	ofRule         bool
 	expectsReport  bool
@@ -78,6 +79,7 @@ type resolver struct {
 	list    string // see Call.list
 
 	forProxy      bool // the call is a proxy's, about a customer's request
+	countsAny     bool // the items are decided together, and one of them counts something
 	hasUnfinished bool // start has left an item unfinished
 	lookups       lookups
 }
@@ -109,7 +111,7 @@ func (c *Call) finishResolving(it *resolved) error {
 func (r *resolver) start(it *resolved, item *Item, place int, keys []resolved) error {
 	*it = resolved{
 		place: place, origin: place, cost: 1, explain: item.Explain, period: item.Period, keyOnly: item.KeyOnly,
-		expectsReport: item.ExpectsReport, mayBeReport: item.MayBeReport,
+		expectsReport: item.ExpectsReport, mayBeReport: item.MayBeReport, ofCountedCall: r.countsAny,
 	}
 	if item.Rule != nil {
 		it.key, it.tier, it.cost, it.ofRule = item.Rule.Key, item.Rule.Tier.For(item.Rule.class), limiter.Cost(item.Cost), true
@@ -199,11 +201,11 @@ func (it *resolved) explainIfNeeded() {
 
 // readsUsage reports whether the item only asks for the state of its windows, as a usage page does. It stands for no request.
 func (it *resolved) readsUsage() bool {
-	return it.explain && !it.period && it.cost == 0 && it.lease == nil && !it.takesMeters()
+	return it.explain && !it.period && it.cost == 0 && it.lease == nil && !it.ofCountedCall && !takesAny(it.meters)
 }
 
-func (it *resolved) takesMeters() bool {
-	return slices.ContainsFunc(it.meters, func(m limiter.Meter) bool { return m.Cost > 0 })
+func takesAny(meters limiter.Meters) bool {
+	return slices.ContainsFunc(meters, func(m limiter.Meter) bool { return m.Cost > 0 })
 }
 
 // takesUnits reports whether an item stands for a request. A peek doesn't, nor does a search for a lost lease.
@@ -211,7 +213,7 @@ func (it *resolved) takesUnits() bool {
 	if it.lease != nil {
 		return !it.seeksLostLease
 	}
-	return it.cost > 0 || it.takesMeters()
+	return it.cost > 0 || takesAny(it.meters)
 }
 
 // isPeek reports whether an item only reads a count. A proxy's item always stands for a customer's

@@ -1,6 +1,8 @@
 package decide
 
 import (
+	"slices"
+
 	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
@@ -58,6 +60,13 @@ func (it *resolved) estimatesOfQuotas() (names []string) {
 // joinWindows gives the results of a scope and of its quotas the windows of both, which are those of
 // the key's tier.
 func joinWindows(scope, quotas *Result) {
-	scope.Windows = append(scope.Windows, quotas.Windows...)
+	scope.Windows = slices.Concat(scope.Windows, quotas.Windows)
 	quotas.Windows = scope.Windows
+	for i := range quotas.Meters {
+		quota := &quotas.Meters[i]
+		if j, found := slices.BinarySearchFunc(scope.Meters, quota.Name, compareName); found {
+			quota.Windows = slices.Concat(scope.Meters[j].Windows, quota.Windows)
+			scope.Meters[j].Windows = quota.Windows
+		}
+	}
 }

@@ -21,7 +21,7 @@ func (c *Call) Together(items []Item, results []Result) error {
 	if err := c.checkTogether(items); err != nil {
 		return err
 	}
-	c.items = len(items)
+	c.items, c.resolver.countsAny = len(items), slices.ContainsFunc(items, Item.counts)
 	if err := c.admit(items); err != nil {
 		return err
 	}
@@ -68,6 +68,11 @@ func (c *Call) decideCounts(all []resolved, results []Result) error {
 	spread(c.service.Sealer, mergers, ofCounts)
 	pairLeases(c.service.Sealer, all, ofCounts)
 	alignEarlyRetries(ofCounts)
+	for i := len(results); i < len(all); i++ {
+		if all[i].hasOnlyQuotas {
+			joinWindows(&ofCounts[all[i].origin], &ofCounts[i])
+		}
+	}
 	for i := len(results); i < len(all); i++ {
 		ofCounts[all[i].origin].fold(&ofCounts[i], c.service.Sealer)
 	}

@@ -148,6 +148,7 @@ func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 	item := decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil, Meters: runMeters(req),
 		Organization: req.GetOrganization(), Quota: req.GetQuota(), CustomersOnly: req.GetCustomersOnly(), KeyOnly: req.GetKeyOnly(),
+		Explain: req.GetExplain(),
 		Run: &decide.Run{
 			ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()),
 			Attempt: req.GetAttempt(), MayOverlap: req.GetAttempt() != 0, WithoutSlot: req.GetWithoutSlot(),

@@ -272,6 +272,7 @@ components:
         estimates: {type: object, properties: {names: {type: array, items: {type: string}}}, description: "The amounts that are estimates: names of meters, and requests for request_cost. By default all meters are estimates. With without_slot, request_cost is one too, unless it is 1 and the request has meters."}
         key_only: {type: boolean, description: "Set to true to leave out the organization of a key that also has limits of its own, as for a penalty that concerns only this key."}
         scope: {type: string, description: "Gives the key a separate count, as in a check."}
+        explain: {type: boolean, description: "Set to true to get the state of every window in the decision. It needs request_cost or meters."}
     AcquireAllRequest:
       type: object
       additionalProperties: false

@@ -341,7 +341,7 @@ class StreamCallResult(_message.Message):
     def __init__(self, id: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., check_all: _Optional[_Union[CheckAllResponse, _Mapping]] = ..., acquire: _Optional[_Union[AcquireResponse, _Mapping]] = ..., acquire_all: _Optional[_Union[AcquireAllResponse, _Mapping]] = ..., release: _Optional[_Union[ReleaseResponse, _Mapping]] = ...) -> None: ...
 
 class AcquireRequest(_message.Message):
-    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization", "quota", "seek_lost_lease", "min_meters", "estimates", "customers_only", "key_only", "scope")
+    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization", "quota", "seek_lost_lease", "min_meters", "estimates", "customers_only", "key_only", "scope", "explain")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -380,6 +380,7 @@ class AcquireRequest(_message.Message):
     CUSTOMERS_ONLY_FIELD_NUMBER: _ClassVar[int]
     KEY_ONLY_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
+    EXPLAIN_FIELD_NUMBER: _ClassVar[int]
     key: str
     tier: str
     run_id: str
@@ -397,7 +398,8 @@ class AcquireRequest(_message.Message):
     customers_only: bool
     key_only: bool
     scope: str
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: _Optional[bool] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., seek_lost_lease: _Optional[bool] = ..., min_meters: _Optional[_Mapping[str, int]] = ..., estimates: _Optional[_Union[MeterNames, _Mapping]] = ..., customers_only: _Optional[bool] = ..., key_only: _Optional[bool] = ..., scope: _Optional[str] = ...) -> None: ...
+    explain: bool
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: _Optional[bool] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., seek_lost_lease: _Optional[bool] = ..., min_meters: _Optional[_Mapping[str, int]] = ..., estimates: _Optional[_Union[MeterNames, _Mapping]] = ..., customers_only: _Optional[bool] = ..., key_only: _Optional[bool] = ..., scope: _Optional[str] = ..., explain: _Optional[bool] = ...) -> None: ...
 
 class AcquireResponse(_message.Message):
     __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id", "would_deny", "partition")
