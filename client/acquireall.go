@@ -26,16 +26,15 @@ type AllGrant struct {
 func (g AllGrant) Decided() bool { return slices.ContainsFunc(g.Each, Grant.Decided) }
 
 // Tightest returns the Grant that the client of an API should see: of the key that refuses for longest, or if all was
-// granted of the one that has the fewest units left. Each meter of its Decision is the tightest among all keys. WouldDeny is
-// that of the first key that has one. Without any Grant, as after an error, it returns the zero Grant.
+// granted of the one that has the fewest units left. Shadow tiers, meters and WouldDeny are treated as by
+// [AllDecision.Tightest]. Without any Grant, as after an error, it returns the zero Grant.
 func (g AllGrant) Tightest() Grant {
 	tightest := tightestOf(g.Each)
-	tightest.Decision.Meters, tightest.WouldDeny = nil, nil
+	tightest.WouldDeny = nil
 	for i := range g.Each {
 		tightest.WouldDeny = cmp.Or(tightest.WouldDeny, g.Each[i].WouldDeny)
-		tightest.Decision.MaxBody = smallerMaxBody(tightest.Decision.MaxBody, g.Each[i].Decision.MaxBody)
-		tightest.Decision.Meters = addTighter(tightest.Decision.Meters, g.Each[i].Decision.Meters)
 	}
+	tightest.Decision.combine(len(g.Each), func(i int) *Decision { return &g.Each[i].Decision })
 	if tightest.Decision.Decided() {
 		tightest.Decision.WouldDeny = tightest.WouldDeny
 	}
@@ -52,7 +51,7 @@ func (g AllGrant) grant(i int) Grant {
 
 // standing returns what g is compared by.
 func (g Grant) standing() standing {
-	s := standing{g.Granted, g.Final(), g.RetryAfter, g.Decision.unitsLeft(), g.Decision.Reset}
+	s := standing{g.Granted, g.Final(), g.RetryAfter, g.Decision.unitsLeft(), g.Decision.Reset, g.Decision.Shadow}
 	if !g.Decision.Decided() { // the run asked for no units
 		s.remaining = math.MaxUint32
 	}

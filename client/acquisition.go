@@ -75,7 +75,7 @@ func (a *acquisition) group() *group {
 		r := &a.reqs[i]
 		g.checks[i] = CheckRequest{
 			Key: r.Key, Tier: r.Tier, Limits: r.Limits, Organization: r.Organization, Cost: cmp.Or(r.RequestCost, Cost(0)), Meters: r.Meters,
-			Quota: r.Quota,
+			Quota: r.Quota, Explain: r.Explain,
 		}
 		switch {
 		case r.WithoutSlot:

@@ -49,9 +49,9 @@ func WithAllowance(a Allowance) Option {
 // readsUsage reports whether r asks for the numbers of each window, and takes nothing.
 func (r *CheckRequest) readsUsage() bool { return r.Explain && r.countsNothing() }
 
-// readsUsage reports whether all requests of g do. Those for leases never have Explain.
+// readsUsage reports whether all requests of g do. Those for leases never do.
 func (g *group) readsUsage() bool {
-	return !slices.ContainsFunc(g.checks, func(r CheckRequest) bool { return !r.readsUsage() })
+	return g.runs == nil && !slices.ContainsFunc(g.checks, func(r CheckRequest) bool { return !r.readsUsage() })
 }
 
 // A rate is a token bucket, whose state is the time at which it is full again.

@@ -22,8 +22,8 @@ type CheckRequest struct {
 	Cost *uint32
 	// Meters are the units that the request takes of the key's meters, in the same step as Cost.
 	Meters Meters `json:",omitzero"`
-	// Explain asks for [Decision].Windows too. The client always sends such a check to the limiter, even if it was
-	// just denied.
+	// Explain asks for [Decision].Windows too. If the call counts nothing, it is a read of usage, which the client
+	// always sends to the limiter. Any other call is decided, and its denial repeated, as without Explain.
 	Explain bool
 	// Organization is the ID of the key's organization, up to 200 bytes. It is optional, and only for a key
 	// that has no limits of its own. The client then shares remembered denials and the [Allowance] among the

@@ -27,19 +27,34 @@ func (d AllDecision) Decided() bool { return slices.ContainsFunc(d.Each, Decisio
 
 // Tightest returns the decision that the client of an API should see, as in the headers of a response. If the requests
 // were denied, that is the one of the key that refuses for longest. Otherwise it is the one of the key that has the
-// fewest units left, and of several such keys the one that takes longest to have more. A key without a limit on
-// requests comes last. Each of its Meters is chosen in the same way, by itself, among all keys. WouldDeny is that of the
-// first key that has one, and MaxBody is the smallest.
+// fewest units left, and of several such keys the one that takes longest to have more. The limit of a shadow tier
+// comes after all enforced limits, and a key without a limit on requests comes last. Each of its Meters is chosen in the
+// same way, by itself, among all keys. WouldDeny is that of the first key that has one, and MaxBody is the smallest.
+// Shadow says whether the numbers of the requests are a shadow tier's or, without such numbers, whether all tiers are shadows.
 // Without any decision, as after an error, it returns the zero Decision.
 func (d AllDecision) Tightest() Decision {
 	tightest := tightestOf(d.Each)
-	tightest.Meters, tightest.WouldDeny = nil, nil
+	tightest.WouldDeny = nil
 	for i := range d.Each {
 		tightest.WouldDeny = cmp.Or(tightest.WouldDeny, d.Each[i].WouldDeny)
-		tightest.MaxBody = smallerMaxBody(tightest.MaxBody, d.Each[i].MaxBody)
-		tightest.Meters = addTighter(tightest.Meters, d.Each[i].Meters)
 	}
+	tightest.combine(len(d.Each), func(i int) *Decision { return &d.Each[i] })
 	return tightest
+}
+
+// combine gives d, the tightest of n decisions, the Meters, MaxBody and Shadow that stand for all of them.
+func (d *Decision) combine(n int, decision func(i int) *Decision) {
+	var enforced, shadow map[string]MeterState
+	for i := range n {
+		one := decision(i)
+		d.MaxBody = smallerMaxBody(d.MaxBody, one.MaxBody)
+		if one.Shadow {
+			shadow = addTighter(shadow, one.Meters)
+		} else {
+			enforced, d.Shadow = addTighter(enforced, one.Meters), d.Shadow && d.Limit > 0
+		}
+	}
+	d.Meters = withShadowMeters(enforced, shadow)
 }
 
 // smallerMaxBody returns the stricter of two values of MaxBody, where 0 means no limit.
@@ -62,15 +77,21 @@ type standing struct {
 	retryAfter     time.Duration
 	remaining      uint32
 	reset          time.Duration
+	shadow         bool
 }
 
+// isEnforced reports whether s has a limit that can deny requests.
+func (s standing) isEnforced() bool { return s.remaining < noLimit && !s.shadow }
+
 // isTighterThan reports whether s limits more than other. A denial is tighter than an allowance. Of two denials a final one
-// is tighter, else the one with the longer wait. Of two allowances the one with fewer units left is tighter, else the one
-// with the later reset. For equal ones the result is false.
+// is tighter, else the one with the longer wait. Of two allowances an enforced limit is tighter, else the one with
+// fewer units left, else the one with the later reset. For equal ones the result is false.
 func (s standing) isTighterThan(other standing) bool {
 	switch {
 	case s.allowed != other.allowed:
 		return other.allowed
+	case s.allowed && s.isEnforced() != other.isEnforced():
+		return s.isEnforced()
 	case s.allowed:
 		return s.remaining < other.remaining || s.remaining == other.remaining && s.reset > other.reset
 	case s.final != other.final:
@@ -81,7 +102,7 @@ func (s standing) isTighterThan(other standing) bool {
 
 // standing returns what d is compared by.
 func (d Decision) standing() standing {
-	return standing{d.Allowed, d.Final(), d.RetryAfter, d.unitsLeft(), d.Reset}
+	return standing{d.Allowed, d.Final(), d.RetryAfter, d.unitsLeft(), d.Reset, d.Shadow}
 }
 
 // CheckAll asks whether the requests of several keys may all pass, such as those of an API key and of a route.
@@ -118,7 +139,7 @@ func (c *Client) checkAll(ctx context.Context, reqs []CheckRequest, asked time.T
 		return AllDecision{}, e
 	}
 	g := &group{checks: reqs, takes: make([]taking, len(reqs)), refusal: firstInList("checks", reqs, (*CheckRequest).refusal)}
-	g.repeatable = g.refusal == nil && !slices.ContainsFunc(reqs, func(r CheckRequest) bool { return r.Explain })
+	g.repeatable = g.refusal == nil && (countsAny(reqs) || !slices.ContainsFunc(reqs, func(r CheckRequest) bool { return r.Explain }))
 	answer, err := c.decideGroup(ctx, g, asked, func(r route) (AllGrant, *Error) { return c.sendCheckAll(ctx, r, reqs) })
 	if err != nil {
 		return AllDecision{}, err
@@ -131,11 +152,15 @@ func (c *Client) checkAll(ctx context.Context, reqs []CheckRequest, asked time.T
 	return d, nil
 }
 
+func countsAny(reqs []CheckRequest) bool {
+	return slices.ContainsFunc(reqs, func(r CheckRequest) bool { return !r.countsNothing() })
+}
+
 // sendCheckAll returns the nodes' decisions about reqs, as grants without leases.
 func (c *Client) sendCheckAll(ctx context.Context, r route, reqs []CheckRequest) (AllGrant, *Error) {
 	message := &sluicev1.CheckAllRequest{Checks: make([]*sluicev1.CheckRequest, len(reqs))}
 	var id idempotencyKey // nodes need it in every check, so a peek next to a counted check gets it too
-	if slices.ContainsFunc(reqs, func(r CheckRequest) bool { return !r.countsNothing() }) {
+	if countsAny(reqs) {
 		id = newIdempotencyKey()
 	}
 	for i := range reqs {

@@ -35,7 +35,8 @@ type Decision struct {
 	// Subject says whether the key or its organization is the cause of a denial.
 	Subject Subject `json:",omitzero"`
 	// Shadow says that the key's tier is a dry run. Such a tier counts nothing of a call in which any key has a
-	// WouldDeny.
+	// WouldDeny. If only the key's tier or only its organization's is a dry run, Shadow describes the one that
+	// Limit is of, which is the enforced one if that limits requests.
 	Shadow bool `json:",omitzero"`
 	// DeniedCalendar is CalendarDay or CalendarMonth if the request must wait until such a quota renews,
 	// at ResetAt. Otherwise it is Sliding.
@@ -47,8 +48,8 @@ type Decision struct {
 	// It is set if the long wait is due only to the estimates of open reservations, most of which come back
 	// soon. For several keys, use that of Tightest.
 	EarlyRetryAfter time.Duration `json:",omitzero"`
-	// Windows are the numbers of each window, in the order of the tier, if CheckRequest.Explain asked for them, or if
-	// a limit denied a request with Meters.
+	// Windows are the numbers of each window, in the order of the tier, if Explain asked for them, or if a limit denied
+	// a request with Meters. A denial that stands in for the nodes in an outage lists only the denying window.
 	Windows []WindowState
 	// Meters has the state of each meter that the request named, by its name.
 	Meters map[string]MeterState `json:",omitzero"`

@@ -96,11 +96,12 @@ type subject struct {
 	tier, quota string
 	meters      Meters
 	onlyMeters  bool   // the tier's windows are left out
+	explain     bool   // the denial lists the windows
 	group       uint64 // stands for all requests of a group, in place of the other fields; 0 for a single check
 }
 
 func subjectOf(r *CheckRequest) subject {
-	return subject{tier: r.tier(), quota: r.Quota, meters: r.Meters, onlyMeters: r.leavesWindowsOut()}
+	return subject{tier: r.tier(), quota: r.Quota, meters: r.Meters, onlyMeters: r.leavesWindowsOut(), explain: r.Explain}
 }
 
 func newDenials() *denials { return &denials{seed: maphash.MakeSeed(), born: time.Now()} }
@@ -116,14 +117,14 @@ func (e *denial) isFresh(now time.Time) bool {
 }
 
 // isRepeatable reports whether a remembered denial may answer r: its Cost is nil, 0 or 1, it asks for 0 or 1 unit of each meter,
-// and it does not set Explain.
+// and it is no read of usage.
 func isRepeatable(r *CheckRequest) bool {
 	for _, units := range r.Meters.All() {
 		if units > 1 {
 			return false
 		}
 	}
-	return (r.Cost == nil || *r.Cost <= 1) && !r.Explain
+	return (r.Cost == nil || *r.Cost <= 1) && !r.readsUsage()
 }
 
 // isEmpty reports whether no denial can matter at now. It may return false for an empty cache.
@@ -177,13 +178,11 @@ func (d *denials) lookUp(key countedKey, about subject, now time.Time) *denial {
 // rounded up to whole milliseconds. The caller may change it; e stays as it is. now must be before e.passesAt.
 func (e *deniedAnswer) at(now time.Time) Decision {
 	out := e.decision
-	out.RetryAfter = e.waitAt(now)
 	if out.Meters == nil {
 		out.Reset = out.RetryAfter
-		out.ageEarlyRetry(e.decision.RetryAfter - out.RetryAfter)
-	} else {
-		out.age(e.decision.RetryAfter - out.RetryAfter)
 	}
+	out.RetryAfter = e.waitAt(now)
+	out.age(e.decision.RetryAfter - out.RetryAfter)
 	out.Cached = true
 	return out
 }
@@ -221,12 +220,7 @@ func (d *Decision) age(passed time.Duration) {
 	if d.Reset == 0 {
 		d.ResetAt = time.Time{}
 	}
-	d.ageEarlyRetry(passed)
-}
-
-// ageEarlyRetry shortens EarlyRetryAfter by passed. If it is set, it stays set.
-func (d *Decision) ageEarlyRetry(passed time.Duration) {
-	if d.EarlyRetryAfter > 0 {
+	if d.EarlyRetryAfter > 0 { // it stays set
 		d.EarlyRetryAfter = max(d.EarlyRetryAfter-passed, time.Millisecond)
 	}
 }
@@ -289,9 +283,7 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 	var next *denial
 	switch {
 	case allowed && probe.about.group == 0 && tookLast && knowsDenial:
-		denied := *answer
-		denied.Allowed, denied.Reason, denied.RetryAfter, denied.Subject = false, RateLimited, answer.Reset, probe.decision.Subject
-		d.store(newDenial(probe.key, probe.about, denied, asked, now))
+		d.store(newDenial(probe.key, probe.about, answer.nextDenial(probe.decision.Subject), asked, now))
 	case allowed && answer.leastLeft() < fewUnits:
 		// It is not valid any more, so no caller repeats it: the first that finds it is the next probe.
 		next = &denial{key: probe.key, about: probe.about, validUntil: now, probed: make(chan struct{})}
@@ -303,6 +295,19 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 		set[i].CompareAndSwap(probe, next)
 	}
 	close(probe.probed)
+}
+
+// nextDenial returns the denial that one more unit gets after d, which has taken the last one.
+func (d *Decision) nextDenial(subject Subject) Decision {
+	denial := *d
+	denial.Allowed, denial.Reason, denial.RetryAfter, denial.Subject = false, RateLimited, d.Reset, subject
+	denial.WouldDeny, denial.Windows = nil, slices.Clone(d.Windows)
+	for i, w := range denial.Windows {
+		if w.Remaining == 0 {
+			denial.Windows[i].RetryAfter = w.Reset
+		}
+	}
+	return denial
 }
 
 // noteDecision must be called with each decision out that the limiter, asked at asked, has made about r, but not with

@@ -150,7 +150,7 @@ func TestWhatTheDenyCacheAnswers(t *testing.T) {
 		"another tier":    {client.CheckRequest{Key: "k", Tier: "pr"}, false},
 		"an organization": {client.CheckRequest{Key: "k", Tier: "@organization"}, false},
 		"moved border":    {client.CheckRequest{Key: "ok", Tier: "pr"}, false},
-		"explain":         {client.CheckRequest{Key: "k", Tier: "pro", Explain: true}, false},
+		"explain":         {client.CheckRequest{Key: "k", Tier: "pro", Explain: true}, false}, // the denial has no windows
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {

@@ -141,8 +141,8 @@ func grantOf(d Decision) Grant {
 }
 
 // groupSubject returns what calls must have in common to get the same denial: their keys, tiers,
-// quotas, costs and the names of their meters. The meters' units are left out, because they differ for each
-// request to a model, and don't matter while a request window is empty.
+// quotas, costs, Explain and the names of their meters. The meters' units are left out, because they differ
+// for each request to a model, and don't matter while a request window is empty.
 func (d *denials) groupSubject(g *group) subject {
 	var h maphash.Hash
 	h.SetSeed(d.seed)
@@ -152,7 +152,10 @@ func (d *denials) groupSubject(g *group) subject {
 	}
 	for i := range g.checks {
 		r := &g.checks[i]
-		var numbers [13]byte
+		var numbers [14]byte
+		if r.Explain {
+			numbers[13] = 1
+		}
 		binary.BigEndian.PutUint32(numbers[:], r.unitsNeeded(""))
 		numbers[4] = byte(g.takes[i])
 		binary.BigEndian.PutUint64(numbers[5:], d.hash(r.counted()))

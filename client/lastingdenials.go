@@ -173,24 +173,41 @@ func (m *MeterState) shortage(name string) (shortage, bool) {
 	return s.withWindow(m.Windows), true
 }
 
-// denialFor returns the denial that s alone causes, with d's numbers of the request windows.
+// denialFor returns the denial that s alone causes in d. It has no numbers of other limits, which
+// are unknown by the time that it is used.
 func (d *Decision) denialFor(s shortage) Decision {
 	denial := Decision{
-		Limit: d.Limit, Remaining: d.Remaining, Reset: s.wait, ResetAt: s.renewal, RetryAfter: s.wait,
-		Reason: RateLimited, Exactness: d.Exactness, Subject: d.Subject,
+		Reset: s.wait, ResetAt: s.renewal, RetryAfter: s.wait, Reason: RateLimited, Exactness: d.Exactness, Subject: d.Subject,
 	}
 	if !s.renewal.IsZero() {
 		denial.DeniedCalendar = s.calendar
 	}
-	if s.meter != "" {
-		m := d.Meters[s.meter]
-		if m.FullRetryAfter > 0 {
-			m.Reset, m.ResetAt, m.RetryAfter, m.FullRetryAfter = s.wait, s.renewal, s.wait, 0
-		}
-		denial.DeniedBy, denial.Meters = s.meter, map[string]MeterState{s.meter: m}
-		denial.age(0) // the caller keeps m.Windows
+	if s.meter == "" {
+		denial.Limit, denial.Remaining, denial.Windows = slowestWindow(d.Limit, d.Remaining, d.Windows)
+		return denial
 	}
+	m := d.Meters[s.meter]
+	if m.FullRetryAfter > 0 {
+		m.Reset, m.ResetAt, m.RetryAfter, m.FullRetryAfter = s.wait, s.renewal, s.wait, 0
+	}
+	m.Limit, m.Remaining, m.Windows = slowestWindow(m.Limit, m.Remaining, m.Windows)
+	denial.DeniedBy, denial.Meters = s.meter, map[string]MeterState{s.meter: m}
 	return denial
+}
+
+// slowestWindow returns the limit and the remaining units of the window with the longest wait, and a
+// new list with only that window. If none of windows has a wait, it returns the given numbers.
+func slowestWindow(limit, remaining uint32, windows []WindowState) (_, _ uint32, only []WindowState) {
+	var slowest WindowState
+	for _, w := range windows {
+		if w.RetryAfter > slowest.RetryAfter {
+			slowest = w
+		}
+	}
+	if slowest.RetryAfter == 0 {
+		return limit, remaining, nil
+	}
+	return slowest.Limit, slowest.Remaining, []WindowState{slowest}
 }
 
 // noteDenied stores a denial for each limit that has denied r.

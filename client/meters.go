@@ -213,7 +213,20 @@ func readMeters(meters map[string]*sluicev1.MeterState) map[string]MeterState {
 // standing returns what m is compared by.
 func (m MeterState) standing() standing {
 	allowed := m.Reason == NotDenied
-	return standing{allowed, !allowed && m.RetryAfter <= 0, m.RetryAfter, unitsLeft(m.Limit, m.Remaining), m.Reset}
+	return standing{allowed, !allowed && m.RetryAfter <= 0, m.RetryAfter, unitsLeft(m.Limit, m.Remaining), m.Reset, false}
+}
+
+// withShadowMeters adds to enforced those meters of shadow tiers that no enforced tier limits, and returns it.
+func withShadowMeters(enforced, shadow map[string]MeterState) map[string]MeterState {
+	if enforced == nil {
+		return shadow
+	}
+	for name, m := range shadow {
+		if old := enforced[name]; old.Limit == 0 && old.Reason == NotDenied {
+			enforced[name] = m
+		}
+	}
+	return enforced
 }
 
 // addTighter puts each of meters into tightest, unless that has one of the same name that limits at least as much. It
