@@ -72,10 +72,16 @@ func (d *Decision) extendWaits() {
 	if d.Reset < longestWait && d.Windows == nil && d.Meters == nil {
 		return
 	}
-	now := time.Now()
+	var now time.Time // read only when it is needed
 	extend := func(end time.Time, waits ...*time.Duration) {
 		for _, wait := range waits {
-			if *wait == longestWait && end.After(now) {
+			if *wait != longestWait {
+				continue
+			}
+			if now.IsZero() {
+				now = time.Now()
+			}
+			if end.After(now) {
 				*wait = max(*wait, (end.Sub(now) + time.Millisecond - 1).Truncate(time.Millisecond))
 			}
 		}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"unicode/utf8"
 
@@ -239,7 +240,7 @@ func (r *streamResult) parseDecision(b []byte) bool {
 	for len(b) > 0 { // not by eachField, as this is the part that takes the time
 		var f field
 		var n int
-		if tag := b[0]; tag >= 1<<3 && tag < 0x80 && protowire.Type(tag&7) == protowire.VarintType { // as most fields are
+		if tag := b[0]; isShortVarintTag(tag) { // as most fields are
 			b, f.number = b[1:], protowire.Number(tag>>3)
 			f.varint, n = protowire.ConsumeVarint(b)
 		} else {
@@ -320,12 +321,89 @@ func (d *Decision) parseDetail(number protowire.Number, b []byte) bool {
 	return true
 }
 
-// parseWindow appends the message b to windows. It returns false if b is not a WindowState.
+// parseWindow appends the message b to windows. It returns false if b is not a WindowState. Windows that
+// don't come on a stream are read by readWindow, so a new field must be added there too.
 func parseWindow(windows *[]WindowState, b []byte) bool {
-	w := new(sluicev1.WindowState)
-	err := proto.Unmarshal(b, w)
-	*windows = append(*windows, readWindow(w))
-	return err == nil
+	if *windows == nil {
+		*windows = make([]WindowState, 0, 2) // a rate and a quota are usual
+	}
+	*windows = append(*windows, WindowState{})
+	w := &(*windows)[len(*windows)-1]
+	var utc, local periodEnd
+	for len(b) > 0 {
+		var f field
+		var n int
+		if isShortVarintTag(b[0]) {
+			b, f.number = b[1:], protowire.Number(b[0]>>3)
+			f.varint, n = protowire.ConsumeVarint(b)
+		} else {
+			f, n = consumeField(b)
+		}
+		switch {
+		case n < 0,
+			f.is(10, protowire.BytesType) && !w.Refill.parse(f.bytes),
+			f.is(12, protowire.BytesType) && !local.parse(f.bytes):
+			return false
+		case f.is(8, protowire.VarintType):
+			utc = periodEnd{unix: int64(f.varint), isUTC: f.varint != 0}
+		case f.typ == protowire.VarintType:
+			w.setNumber(f.number, f.varint)
+		}
+		b = b[n:]
+	}
+	w.EndsAt = cmp.Or(local, utc).time()
+	return true
+}
+
+// setNumber sets a field of the message WindowState that is a varint.
+func (w *WindowState) setNumber(number protowire.Number, varint uint64) {
+	switch v := uint32(varint); number {
+	case 1:
+		w.Limit = v
+	case 2:
+		w.Per = millis(v)
+	case 3:
+		w.Used = v
+	case 4:
+		w.Remaining = v
+	case 5:
+		w.Reset = millis(v)
+	case 6:
+		w.RetryAfter = millis(v)
+	case 7:
+		w.Calendar = Calendar(int32(v))
+	case 9:
+		w.WarmUp = millis(v)
+	case 11:
+		w.Fixed = varint != 0
+	}
+}
+
+// parse merges the message b into r. It returns false if b is not a Refill.
+func (r *Rate) parse(b []byte) bool {
+	return eachField(b, func(f field) bool {
+		switch {
+		case f.is(1, protowire.VarintType):
+			r.Units = uint32(f.varint)
+		case f.is(2, protowire.VarintType):
+			r.Per = millis(uint32(f.varint))
+		}
+		return true
+	})
+}
+
+// parse merges the message b into e. It returns false if b is not a PeriodEnd.
+func (e *periodEnd) parse(b []byte) bool {
+	e.hasOffset = true
+	return eachField(b, func(f field) bool {
+		switch {
+		case f.is(1, protowire.VarintType):
+			e.unix = int64(f.varint)
+		case f.is(2, protowire.VarintType):
+			e.offset = sint32(uint32(f.varint))
+		}
+		return true
+	})
 }
 
 // parseMeter adds b, one encoded entry of the Decision's map meters, to d.Meters, which it makes if need be. The entry replaces
@@ -386,6 +464,11 @@ func (m *MeterState) parse(b []byte) bool {
 	})
 	m.ResetAt = end.time()
 	return ok
+}
+
+// isShortVarintTag reports whether tag is the whole tag of a varint with a field number from 1 to 15.
+func isShortVarintTag(tag byte) bool {
+	return tag >= 1<<3 && tag < 0x80 && protowire.Type(tag&7) == protowire.VarintType
 }
 
 func sint32(varint uint32) int32 { return int32(protowire.DecodeZigZag(uint64(varint))) }

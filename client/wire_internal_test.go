@@ -1,6 +1,7 @@
 package client
 
 import (
+	"fmt"
 	"reflect"
 	"testing"
 	"time"
@@ -97,6 +98,49 @@ func TestCheckWithoutMetersAllocatesNothing(t *testing.T) {
 	}
 }
 
+// decisionWithWindows returns an encoded decision about a tier with the first n of a rate and a quota.
+func decisionWithWindows(tb testing.TB, n int) []byte {
+	windows := []*sluicev1.WindowState{
+		{Limit: 600, PerMs: 60_000, Used: 1, Remaining: 599, ResetAfterMs: 60_000},
+		{Limit: 90_000, PerMs: 2_678_400_000, Used: 700, Remaining: 89_300, Calendar: sluicev1.Calendar_CALENDAR_MONTH, EndsUnix: 1_801_440_000},
+	}
+	b, err := proto.Marshal(&sluicev1.Decision{
+		Allowed: true, Limit: 600, Remaining: 599, ResetAfterMs: 60_000, Exactness: sluicev1.Exactness_EXACTNESS_EXACT, Windows: windows[:n],
+	})
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return b
+}
+
+func TestTwoWindowsTakeOneAllocation(t *testing.T) {
+	answer := decisionWithWindows(t, 2)
+	allocs := testing.AllocsPerRun(10, func() {
+		var r streamResult
+		if !r.parseDecision(answer) || len(r.decision.Windows) != 2 {
+			t.Errorf("read %+v", r.decision)
+		}
+		r.decision.extendWaits()
+	})
+	if allocs != 1 {
+		t.Errorf("%v allocations", allocs)
+	}
+}
+
+func BenchmarkReadDecision(b *testing.B) {
+	for n := range 3 {
+		b.Run(fmt.Sprint("windows=", n), func(b *testing.B) {
+			answer := decisionWithWindows(b, n)
+			b.ReportAllocs()
+			for b.Loop() {
+				var r streamResult
+				r.parseDecision(answer)
+				r.decision.extendWaits()
+			}
+		})
+	}
+}
+
 // FuzzStreamResponse compares what is read by hand with what protobuf reads. Both must refuse the same bytes.
 func FuzzStreamResponse(f *testing.F) {
 	st, err := status.New(codes.Unavailable, "/checks/3/key: no").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Second)})
@@ -125,8 +169,12 @@ func FuzzStreamResponse(f *testing.F) {
 			{Result: &sluicev1.CheckResult_Decision{Decision: &sluicev1.Decision{
 				ResetUnix: 1_801_440_000, CalendarReset: true, EarlyRetryAfterMs: &retry,
 				Subject: sluicev1.Subject_SUBJECT_ORGANIZATION, DeniedCalendar: sluicev1.Calendar_CALENDAR_MONTH, FullRetryAfterMs: &retry,
-				Windows: []*sluicev1.WindowState{{Calendar: sluicev1.Calendar_CALENDAR_MONTH, EndsUnix: 1_801_440_000}},
-				Meters:  map[string]*sluicev1.MeterState{"tokens": {ResetUnix: 1_800_057_600, CalendarReset: true, FullRetryAfterMs: &retry}},
+				Windows: []*sluicev1.WindowState{
+					{Calendar: sluicev1.Calendar_CALENDAR_MONTH, EndsUnix: 1_801_440_000},
+					{Refill: &sluicev1.Refill{Units: 5, PerMs: 1000}, WarmUpMs: &retry},
+					{Fixed: new(true), EndsUnix: 1_801_440_000, PeriodEnd: &sluicev1.PeriodEnd{Unix: 1_801_468_800, Offset: -28_800}},
+				},
+				Meters: map[string]*sluicev1.MeterState{"tokens": {ResetUnix: 1_800_057_600, CalendarReset: true, FullRetryAfterMs: &retry}},
 			}}},
 			{Result: &sluicev1.CheckResult_Error{Error: st.Proto()}},
 			{},

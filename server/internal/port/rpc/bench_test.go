@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,6 +64,13 @@ func BenchmarkIdempotent(b *testing.B) {
 	}
 }
 
+// BenchmarkExplain is BenchmarkIdempotent without and with explain, for tiers with one and two windows.
+func BenchmarkExplain(b *testing.B) {
+	for _, tier := range []string{"idempotent", "idempotent-explain", "idempotent-quota", "idempotent-quota-explain"} {
+		b.Run(tier, func(b *testing.B) { benchmarkBatch(b, 10_000, 25, tier, 25*time.Millisecond) })
+	}
+}
+
 // renewIdempotencyKeys overwrites the end of each check in a request. The checks must have the same size.
 func renewIdempotencyKeys(request []byte, checks int, random *rand.Rand) {
 	for check := range slices.Chunk(request, len(request)/checks) {
@@ -72,11 +80,12 @@ func renewIdempotencyKeys(request []byte, checks int, random *rand.Rand) {
 
 // checkIn returns a check of a key in a tier of benchmarked, with the meters that the tier has.
 func checkIn(tier, key string) *sluicev1.CheckRequest {
-	check := &sluicev1.CheckRequest{Key: key, Tier: tier}
+	check := &sluicev1.CheckRequest{Key: key}
+	check.Tier, check.Explain = strings.CutSuffix(tier, "-explain")
 	if tier == "metered" {
 		check.Meters = map[string]uint32{"tokens": 100, "search": 1}
 	}
-	if tier == "idempotent" {
+	if strings.HasPrefix(tier, "idempotent") {
 		check.IdempotencyKey = "0123456789abcdef"
 	}
 	return check
@@ -89,6 +98,7 @@ tiers:
   pro: {windows: [{limit: 60}], concurrent: 10, meters: {tokens: unlimited, search: unlimited}}
   enterprise: {windows: [{limit: 600}], concurrent: 50, meters: {tokens: unlimited, search: unlimited}}
   idempotent: {windows: [{limit: 600}], concurrent: 50, meters: {tokens: unlimited, search: unlimited}}
+  idempotent-quota: {windows: [{limit: 600}, {limit: 1000000, per: calendar_month}], concurrent: 50, meters: {tokens: unlimited, search: unlimited}}
   metered: {windows: [{limit: 600}], meters: {tokens: [{limit: 100000}], search: [{limit: 600}]}, concurrent: none}
 default_tier: free
 call_limits: {}
@@ -119,7 +129,7 @@ func benchmarkBatch(b *testing.B, keys, hits int, tier string, apart time.Durati
 	in := new(streamRequest)
 	batch := func(i int) {
 		now = now.Add(apart)
-		if tier == "idempotent" {
+		if strings.HasPrefix(tier, "idempotent") {
 			renewIdempotencyKeys(requests[i%len(requests)], checks, random)
 		}
 		*in = streamRequest{}
