@@ -41,6 +41,7 @@ type Meter struct {
 	Reserved   uint32        // with ReasonRateLimited: the estimates that leases may give back to the window with the longest wait
 	HasMinCost bool          // see MinCost
 	Fitted     bool          // the table has applied MinCost, and Cost is the result
+	Shadow     bool          // the caller has passed the Decision to Shade
 	Windows    []WindowState // if the call asked for them, or a window or meter denied it
 }
 

@@ -77,7 +77,8 @@ func (c *Call) liftShadow(it *resolved, r *Result, overruled bool) {
 	default:
 		return // there is no room for the lease
 	}
-	if why != limiter.ReasonNone && !overruled && !(it.explain && c.resolver.isPeek(it)) {
+	r.OverShadowLimit = why != limiter.ReasonNone
+	if r.OverShadowLimit && !overruled && !(it.readsUsage() && c.resolver.isPeek(it)) {
 		r.WouldDeny = &WouldDeny{Reason: why, Subject: cmp.Or(it.subject, contract.KeySubject), Meters: denyingMeters(r.Meters), item: *it}
 		r.WouldDeny.Organization = c.resolver.organizationID(it)
 		if !c.ofOneRequest {
@@ -86,7 +87,13 @@ func (c *Call) liftShadow(it *resolved, r *Result, overruled bool) {
 	}
 	for i := range r.Meters {
 		it.tier.Shade(&r.Meters[i].Decision)
+		r.Meters[i].Shadow = true
 	}
+}
+
+// IsDryRun reports whether all limits that r shows belong to shadow tiers.
+func (r *Result) IsDryRun() bool {
+	return r.Shadow && !slices.ContainsFunc(r.Meters, func(m limiter.Meter) bool { return m.Limit > 0 && !m.Shadow })
 }
 
 func denyingMeters(all limiter.Meters) (denying limiter.Meters) {

@@ -31,7 +31,7 @@ func Set(h http.Header, headers []Header) {
 // Headers makes the headers of results. Service is required. Its methods append to the list that they get, and return that.
 type Headers struct {
 	Service *decide.Service
-	Fields  bool // also RateLimit and RateLimit-Policy of the IETF's draft, for checks that have their windows
+	Fields  bool // also RateLimit and RateLimit-Policy of the IETF's draft, for results that have their windows
 }
 
 // PlainMeter returns the meter that the plain X-RateLimit-* headers of r describe. It returns nil if
@@ -51,8 +51,8 @@ func PlainMeter(r *decide.Result) (shown *limiter.Meter) {
 }
 
 // Append appends X-RateLimit-*, also those of meters, and Retry-After as r says. A limit that the key doesn't have gets
-// no headers. It returns the longer list. r.Err must be nil. With w.Fields a check that has r.Windows also gets the
-// IETF's headers.
+// no headers. It returns the longer list. r.Err must be nil. With w.Fields the windows that r lists, also
+// those of meters, get the IETF's headers too.
 func (w Headers) Append(to []Header, r *decide.Result) []Header {
 	wait := r.SuggestedWait()
 	if passes, why, _ := r.Verdict(); !passes && !contract.ShowsLimits(why.String()) {
@@ -70,8 +70,8 @@ func (w Headers) Append(to []Header, r *decide.Result) []Header {
 			last[0].Name, last[1].Name, last[2].Name = contract.MeterHeaders(m.Name)
 		}
 	}
-	if w.Fields && r.Lease == nil {
-		to = appendFields(to, r.Windows, wait)
+	if w.Fields {
+		to = appendFields(to, r.Windows, r.Meters, wait)
 	}
 	return appendWait(to, wait)
 }
@@ -80,7 +80,7 @@ func (w Headers) Append(to []Header, r *decide.Result) []Header {
 func (w Headers) AppendWindow(to []Header, of limiter.WindowState) []Header {
 	to = appendNumbers(to, of.Limit, of.Remaining, contract.RateLimit{Reset: of.Reset}.ResetUnix(w.Service.Now()))
 	if w.Fields {
-		to = appendFields(to, []limiter.WindowState{of}, 0)
+		to = appendFields(to, []limiter.WindowState{of}, nil, 0)
 	}
 	return appendWait(to, of.RetryAfter)
 }

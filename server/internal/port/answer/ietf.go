@@ -10,27 +10,44 @@ import (
 )
 
 // appendFields appends RateLimit-Policy and RateLimit of the IETF's draft-ietf-httpapi-ratelimit-headers-12: an item for each of the windows
-// of a decision, named by the window's length. Without windows it appends nothing. wait is that of a denial, else 0.
+// of a decision, named by the window's length. Those of meters follow, with names such as "tokens.60s".
+// Without windows it appends nothing. wait is that of a denial, else 0.
 //
 //	RateLimit-Policy: "60s";q=100;w=60     100 units in 60 s
 //	RateLimit:        "60s";a=12;w=7       12 units are available, and more of them in 7 s
 //
 // The draft has lengths in whole seconds. For a window of another length, and for a calendar month, the name alone says it.
-func appendFields(to []Header, windows []limiter.WindowState, wait time.Duration) []Header {
-	var policies, limits httpsfv.List
+func appendFields(to []Header, windows []limiter.WindowState, meters limiter.Meters, wait time.Duration) []Header {
+	f := fields{wait: wait}
+	f.add("", windows)
+	for i := range meters {
+		if m := &meters[i]; m.Limit > 0 {
+			f.add(m.Name+".", m.Windows)
+		}
+	}
+	return appendList(appendList(to, "Ratelimit", f.limits), "Ratelimit-Policy", f.policies)
+}
+
+// fields collects the items of both headers.
+type fields struct {
+	wait             time.Duration
+	policies, limits httpsfv.List
+}
+
+// add adds an item for each window, whose name begins with prefix.
+func (f *fields) add(prefix string, windows []limiter.WindowState) {
 	for _, w := range windows {
-		policy, limit := httpsfv.NewItem(name(w)), httpsfv.NewItem(name(w))
+		policy, limit := httpsfv.NewItem(prefix+name(w)), httpsfv.NewItem(prefix+name(w))
 		policy.Params.Add("q", int64(w.Limit))
 		if w.Per%time.Second == 0 || w.Per == limiter.CalendarDay {
 			policy.Params.Add("w", int64(w.Per/time.Second))
 		}
 		limit.Params.Add("a", int64(w.Remaining))
-		if more := seconds(w.Reset); !beyondRetry(wait, more) {
+		if more := seconds(w.Reset); !beyondRetry(f.wait, more) {
 			limit.Params.Add("w", more)
 		}
-		policies, limits = append(policies, policy), append(limits, limit)
+		f.policies, f.limits = append(f.policies, policy), append(f.limits, limit)
 	}
-	return appendList(appendList(to, "Ratelimit", limits), "Ratelimit-Policy", policies)
 }
 
 // beyondRetry reports whether a number of seconds is longer than the Retry-After of a denial. By the draft Retry-After

@@ -2,8 +2,10 @@ package answer
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -19,19 +21,28 @@ const day = 86_400_000
 
 // resultOf returns what the fields need of a decision.
 func resultOf(d *sluicev1.Decision) *decide.Result {
-	ms := func(n uint32) time.Duration { return time.Duration(n) * time.Millisecond }
-	r := &decide.Result{RetryAfter: ms(d.GetRetryAfterMs())}
-	for _, w := range d.GetWindows() {
+	r := &decide.Result{RetryAfter: ms(d.GetRetryAfterMs()), Windows: statesOf(d.GetWindows())}
+	for _, name := range slices.Sorted(maps.Keys(d.GetMeters())) {
+		m := d.GetMeters()[name]
+		r.Meters = append(r.Meters, limiter.Meter{Name: name, Limit: m.GetLimit(), Windows: statesOf(m.GetWindows())})
+	}
+	return r
+}
+
+func ms(n uint32) time.Duration { return time.Duration(n) * time.Millisecond }
+
+func statesOf(windows []*sluicev1.WindowState) (states []limiter.WindowState) {
+	for _, w := range windows {
 		per := map[sluicev1.Calendar]time.Duration{
 			sluicev1.Calendar_CALENDAR_UNSPECIFIED: ms(w.GetPerMs()),
 			sluicev1.Calendar_CALENDAR_DAY:         limiter.CalendarDay,
 			sluicev1.Calendar_CALENDAR_MONTH:       limiter.CalendarMonth,
 		}[w.GetCalendar()]
-		r.Windows = append(r.Windows, limiter.WindowState{
+		states = append(states, limiter.WindowState{
 			Limit: w.GetLimit(), Per: per, Remaining: w.GetRemaining(), Reset: ms(w.GetResetAfterMs()),
 		})
 	}
-	return r
+	return states
 }
 
 func TestFields(t *testing.T) {

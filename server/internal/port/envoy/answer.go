@@ -45,6 +45,7 @@ func (a *keyAnswer) build(c *Config, results []*decide.Result) *envoyv1.RateLimi
 	if strictest == nil {
 		return resp
 	}
+	hideShadowLimits(resp.Statuses, results)
 	if strictest.Allowed {
 		resp.DynamicMetadata = wouldDenyMetadata(wouldDeny)
 	}
@@ -57,6 +58,20 @@ func (a *keyAnswer) build(c *Config, results []*decide.Result) *envoyv1.RateLimi
 	}
 	resp.OverallCode, resp.ResponseHeadersToAdd = limitCode(strictest.Allowed), a.headers.set(a.header)
 	return resp
+}
+
+// hideShadowLimits removes the limits of shadow tiers from the statuses of results, if one has an
+// enforced limit. Envoy can make headers from the statuses, and would show the one with the least left.
+func hideShadowLimits(statuses []*envoyv1.DescriptorStatus, results []*decide.Result) {
+	isEnforced := func(r *decide.Result) bool { return r != nil && r.Limit > 0 && !r.Shadow }
+	if !slices.ContainsFunc(results, isEnforced) {
+		return
+	}
+	for i, r := range results {
+		if r != nil && r.Shadow {
+			statuses[i].CurrentLimit = nil
+		}
+	}
 }
 
 // resize returns a slice of n elements, in the memory of s if that is enough. The elements may have old values.

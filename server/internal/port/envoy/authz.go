@@ -94,9 +94,13 @@ func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.Ch
 	if changed {
 		toAPI = append(toAPI, requestID)
 	}
+	options := headerOptions(toClient, privateOptions...)
+	if r.IsDryRun() {
+		yieldToAPI(options[:len(toClient)])
+	}
 	return &envoyv1.CheckResponse{
 		Status:          &envoyv1.Status{Code: int32(codes.OK)},
-		OkResponse:      &envoyv1.OkResponse{Headers: headerOptions(toAPI), ResponseHeadersToAdd: headerOptions(toClient, privateOptions...)},
+		OkResponse:      &envoyv1.OkResponse{Headers: headerOptions(toAPI), ResponseHeadersToAdd: options},
 		DynamicMetadata: wouldDenyMetadata(r.WouldDeny),
 	}, nil
 }
@@ -204,6 +208,15 @@ func headerOptions(h []answer.Header, more ...*envoyv1.HeaderOption) []*envoyv1.
 		options[i] = &values[i]
 	}
 	return append(options, more...)
+}
+
+// yieldToAPI makes Envoy keep the API's own rate limit headers, which describe the limit that is enforced.
+func yieldToAPI(options []*envoyv1.HeaderOption) {
+	for _, o := range options {
+		if o.GetHeader().GetKey() != contract.HeaderRequestID {
+			o.AppendAction = int32(corev3.HeaderValueOption_ADD_IF_ABSENT)
+		}
+	}
 }
 
 // codeOf returns the gRPC code for a denial. Envoy distinguishes only OK from all others.

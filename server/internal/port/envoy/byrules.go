@@ -47,7 +47,7 @@ func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *envoyv1.Rate
 		set.logDenial(refuser, s.Decider.Now())
 		r, wait := longestWait(all, refuser)
 		resp.ResponseHeadersToAdd = s.headersByRule(set.of.Headers, r, wait)
-	} else if r := leastRemaining(all); r != nil {
+	} else if r := shownRuling(all, set.of.Headers); r != nil {
 		resp.ResponseHeadersToAdd = s.headersByRule(set.of.Headers, r, 0)
 	}
 	return resp, nil

@@ -44,7 +44,7 @@ func (s *rateLimit) takeReport(ctx context.Context, claim *decide.Claim, r *deci
 		if err != nil {
 			return err
 		}
-		if last.Limit > 0 {
+		if last.Limit > 0 && (r.Shadow || !count.Tier.Shadow()) {
 			showRemaining(r, last.Remaining)
 		}
 	}
@@ -56,7 +56,7 @@ func (s *rateLimit) takeReport(ctx context.Context, claim *decide.Claim, r *deci
 // denial hides the remaining units, and so does the denial of an unverified key that has the default tier.
 func mayHaveLeftUnits(r *decide.Result) bool {
 	if r.Allowed {
-		return r.WouldDeny != nil || r.Shadow && r.Limit > 0 && r.Remaining == 0
+		return r.OverShadowLimit
 	}
 	return r.Remaining > 0 || r.Subject != contract.NoSubject || r.Reason == limiter.ReasonLookupPending
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/server/envoyrules"
 	"github.com/overten/sluice/server/internal/decide"
 )
@@ -49,11 +50,21 @@ func longestWait(all []ruling, refuser *ruling) (longest *ruling, wait time.Dura
 	return longest, wait
 }
 
+// shownRuling returns the ruling that the headers of an allowed request describe, or nil. Sluice's own
+// headers prefer a rule that is enforced. Those that the policy names do as Envoy's own service does.
+func shownRuling(all []ruling, names *policy.EnvoyHeaders) *ruling {
+	if r := leastRemaining(all, names != nil); r != nil {
+		return r
+	}
+	return leastRemaining(all, true)
+}
+
 // leastRemaining returns a pointer to the first of all with the least remaining, among those whose rule has a limit; nil if there
-// is none. Shadow rules count too. All rulings must be decided.
-func leastRemaining(all []ruling) (found *ruling) {
+// is none. All rulings must be decided.
+func leastRemaining(all []ruling, withShadows bool) (found *ruling) {
 	for i := range all {
-		if r := &all[i]; r.activeRule != nil && !r.Unlimited && (found == nil || r.remaining < found.remaining) {
+		r := &all[i]
+		if r.activeRule != nil && !r.Unlimited && (withShadows || !r.shadow) && (found == nil || r.remaining < found.remaining) {
 			found = r
 		}
 	}

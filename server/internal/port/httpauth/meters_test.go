@@ -39,7 +39,8 @@ func (r *rig) authWithCost(query, cost string) answer {
 func TestACostNamesMeters(t *testing.T) {
 	r := startWithMeters(t)
 	r.authWithCost("", "2;tokens=60").wants(t, 200, "", "X-RateLimit-Remaining", "3", "X-RateLimit-Limit-Web-Search", "",
-		"X-RateLimit-Limit-Tokens", "100", "X-RateLimit-Remaining-Tokens", "40", "X-RateLimit-Reset-Tokens", "1800003600")
+		"X-RateLimit-Limit-Tokens", "100", "X-RateLimit-Remaining-Tokens", "40", "X-RateLimit-Reset-Tokens", "1800003600",
+		"RateLimit-Policy", `"60s";q=5;w=60, "tokens.3600s";q=100;w=3600`, "RateLimit", `"60s";a=3;w=60, "tokens.3600s";a=40;w=3600`)
 	r.authWithCost("", "0;web-search=1").wants(t, 200, "", "X-RateLimit-Remaining", "3", "X-RateLimit-Remaining-Web-Search", "0")
 	r.authWithCost("?deny_status=403", "tokens=41").wants(t, 403, "",
 		"X-RateLimit-Status", "429", "Retry-After", "3600", "X-RateLimit-Remaining", "40", "X-RateLimit-Remaining-Tokens", "40")
@@ -63,9 +64,9 @@ func TestACostNamesMeters(t *testing.T) {
 func TestARunOfAGatewayReservesMeters(t *testing.T) {
 	r := startWithMeters(t)
 	run := r.authWithCost("?lease=1&ttl=10s", "1;tokens=60")
-	run.wants(t, 200, "", "X-RateLimit-Remaining-Tokens", "40")
+	run.wants(t, 200, "", "X-RateLimit-Remaining-Tokens", "40", "RateLimit", `"60s";a=4;w=60, "tokens.3600s";a=40;w=3600`)
 	denial := r.authWithCost("?lease=1&deny_status=403", "1;tokens=60")
-	denial.wants(t, 403, "", "RateLimit", "") // no run has that header
+	denial.wants(t, 403, "", "RateLimit", `"60s";a=4, "tokens.3600s";a=40`)
 	if wait, _ := strconv.Atoi(denial.header.Get("Retry-After")); wait < 10 || wait > 20 {
 		t.Errorf("Retry-After is %d, although only a reservation is in the way", wait)
 	}
