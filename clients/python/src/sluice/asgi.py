@@ -7,11 +7,12 @@ import sys
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping
 from typing import Any
 
+from .added import Preview, added_headers
 from .client import Sluice
 from .contract import Refusal
 from .counted import serving
 from .errors import LimitReached, SluiceError
-from .http import Headers, Request, RequestKeys, Rules, add_headers, added_headers, check_client, id_of, note_count
+from .http import Headers, Request, RequestKeys, Rules, add_headers, check_client, note_count
 
 type Message = MutableMapping[str, Any]
 type Receive = Callable[[], Awaitable[Message]]
@@ -55,7 +56,7 @@ class SluiceMiddleware:
         client = (scope.get("client") or [""])[0]
         headers = Headers((name.decode("latin-1"), value.decode("latin-1")) for name, value in scope["headers"])
         request = Request(scope.get("method", "GET"), scope["path"], headers, client, scope)
-        scope[_REFUSAL_OF] = lambda error: self._rules.refusal(error, id_of(request, scope))
+        scope[_REFUSAL_OF] = lambda error: self._rules.refusal_of_raised(error, request, scope)
         with serving(scope):
             await _answer_errors(functools.partial(self._limit, request), scope, receive, send)
 
@@ -70,7 +71,7 @@ class SluiceMiddleware:
                 return await send_refusal(self._rules.refusal(error, question.request_id), scope, send)
             if decision is None or not decision.allowed:
                 return await send_refusal(self._rules.refusal(decision, question.request_id), scope, send)
-            add_headers(scope, self._rules.headers(decision, question.request_id), question.keys)
+            add_headers(scope, self._rules.shown(decision, question.request_id), question.keys)
             note_count(scope, self._limiter, decision, question.keys)
         await self._app(scope, receive, send)
 
@@ -130,7 +131,8 @@ class _Sender:
         if message["type"] in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
             self.started = True
             if self._added:
-                own = [(n.decode("latin-1"), v.decode("latin-1")) for n, v in message.get("headers") or ()]
+                sent = message.get("headers") or ()
+                own = [(n.decode("latin-1"), v.decode("latin-1")) for n, v in sent if type(v) is not Preview]
                 headers = self._added.complete(message.get("status", 101), own)
                 encoded = [(n.lower().encode("latin-1"), v.encode("latin-1")) for n, v in headers]
                 message = {**message, "headers": encoded}

@@ -76,7 +76,9 @@ class UsageMiddleware(SluiceMiddleware):
                 usage = await stack.enter_async_context(reserve_usage(self._limiter, request=body, **arguments))
             except (LimitReached, SluiceError) as error:
                 return await send_refusal(self._rules.refusal(error, question.request_id), scope, send)
-            add_headers(scope, self._rules.headers(usage.decision, question.request_id), question.keys)
+            shown = self._rules.shown(usage.decision, question.request_id)
+            shown.corrected = lambda: shown.headers | usage._corrected_headers()
+            add_headers(scope, shown, question.keys)
             note_count(scope, self._limiter, usage.decision, question.keys)
             scope.setdefault("state", {})["usage"] = usage
             reader = _Reader(usage, send)

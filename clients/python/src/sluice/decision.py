@@ -263,12 +263,9 @@ def read_grant(message: pb.AcquireResponse) -> Decision:
 
 def together(each: Sequence[Decision], allowed: bool, retry_after: float | None) -> Decision:
     """Returns the decision about several keys: the numbers of the tightest, and the longest wait."""
-    meters = {
-        name: max((d.meters[name] for d in each if name in d.meters), key=_tightness)
-        for name in sorted({*d.meters for d in each})
-    }
+    meters = {name: _tightest_meter(each, name) for name in sorted({*d.meters for d in each})}
     return replace(
-        max(each, key=_tightness),
+        max(each, key=lambda d: _tightness(d, d.shadow)),
         allowed=allowed,
         retry_after=_longest_of(retry_after, each),
         each=tuple(each),
@@ -277,9 +274,14 @@ def together(each: Sequence[Decision], allowed: bool, retry_after: float | None)
     )
 
 
-def _tightness(state: Decision | Meter) -> tuple[bool, float, float]:
+def _tightest_meter(each: Sequence[Decision], name: str) -> Meter:
+    return max((d for d in each if name in d.meters), key=lambda d: _tightness(d.meters[name], d.shadow)).meters[name]
+
+
+def _tightness(state: Decision | Meter, shadow: bool) -> tuple[float, ...]:
+    """Ranks denials above enforced limits, those above the limits of shadow tiers, and those above no limit."""
     if state.allowed if isinstance(state, Decision) else not state.reason:
-        return False, -state.remaining if state.limit else -math.inf, state.reset
+        return False, state.limit > 0, not shadow, -state.remaining, state.reset
     return True, state.retry_after is None, state.retry_after or 0
 
 

@@ -14,7 +14,7 @@ from .client import SyncSluice
 from .contract import Refusal
 from .counted import serving, streaming, streaming_async
 from .errors import LimitReached, SluiceError
-from .http import RequestKeys, Rules, add_headers, check_client, id_of, not_async, note_count
+from .http import RequestKeys, Rules, add_headers, check_client, not_async, note_count
 
 type Handler = Callable[[HttpRequest], HttpResponseBase]
 
@@ -58,7 +58,7 @@ class _Middleware:
             return _answer(self._rules.refusal(error, question.request_id))
         if decision is None or not decision.allowed:
             return _answer(self._rules.refusal(decision, question.request_id))
-        added = add_headers(request.META, self._rules.headers(decision, question.request_id), question.keys)
+        added = add_headers(request.META, self._rules.shown(decision, question.request_id), question.keys)
         note_count(request.META, self._limiter, decision, question.keys)
         with serving(request.META):
             response = self._get_response(request)
@@ -73,7 +73,7 @@ class _Middleware:
         """Answers for a view that has raised an error of this package. Django calls it."""
         if not isinstance(error, (LimitReached, SluiceError)):
             return None
-        return _answer(self._rules.refusal(error, id_of(request, request.META)))
+        return _answer(self._rules.refusal_of_raised(error, request, request.META))
 
 
 def _answer(refusal: Refusal) -> HttpResponse:

@@ -13,12 +13,13 @@ from typing import cast
 from fastapi import HTTPException, Request, Response
 from fastapi.requests import HTTPConnection
 
+from .added import Preview, added_headers
 from .asgi import resolve, wrap_starlette
 from .client import Sluice
 from .contract import Refusal, bearer
 from .decision import Decision
 from .errors import LimitReached, SluiceError
-from .http import RequestKeys, Rules, add_headers, added_headers, check_client, id_of, note_count
+from .http import RequestKeys, Rules, add_headers, check_client, note_count
 
 
 class Refused(HTTPException):
@@ -55,15 +56,25 @@ class RateLimit:
             raise self._refused(request, error, question.request_id) from error
         if decision is None or not decision.allowed:
             raise self._refused(request, decision, question.request_id)
-        headers = add_headers(request.scope, self._rules.headers(decision, question.request_id), question.keys)
+        headers = add_headers(request.scope, self._rules.shown(decision, question.request_id), question.keys)
         note_count(request.scope, self._limiter, decision, question.keys)
-        response.headers.update(headers)  # where the route can read them
+        _preview(response, headers)
         return decision
 
     def _refused(self, request: HTTPConnection, cause: Decision | SluiceError | None, request_id: str) -> Refused:
         refused = Refused(self._rules.refusal(cause, request_id))
-        added_headers(request.scope).update(refused.headers or {})  # a handler for HTTPException may drop them
+        added = added_headers(request.scope)
+        added.update(refused.headers or {})  # a handler for HTTPException may drop them
+        added.is_refused = True
         return refused
+
+
+def _preview(response: Response, headers: dict[str, str]) -> None:
+    """Lets the route read the headers from its `response` argument."""
+    own = [(name, value) for name, value in response.raw_headers if type(value) is not Preview]
+    taken = {name for name, _ in own}
+    previews = ((name.lower().encode(), Preview(value.encode())) for name, value in headers.items())
+    response.raw_headers[:] = [*own, *(header for header in previews if header[0] not in taken)]
 
 
 def answer(request: Request, error: Exception) -> Response:
@@ -72,5 +83,5 @@ def answer(request: Request, error: Exception) -> Response:
     if isinstance(error, Refused):
         refused = error.refusal
     else:
-        refused = Rules(bearer()).refusal(error, id_of(request, request.scope))
+        refused = Rules(bearer()).refusal_of_raised(error, request, request.scope)
     return Response(refused.body, refused.status, refused.headers)

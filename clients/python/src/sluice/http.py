@@ -2,18 +2,19 @@
 
 import inspect
 import logging
-import math
 from collections.abc import Callable, Iterable, Mapping, MutableMapping
 from dataclasses import dataclass, replace
 from typing import Any
 from uuid import UUID
 
-from .caching import HeaderList, needs_privacy, private
+from .added import Added, Shown, added_headers
+from .caching import needs_privacy
 from .client import Sluice, SyncSluice
 from .contract import HasHeaders, Refusal, bearer, ietf_headers, rate_limit_headers, refusal, request_id
 from .counted import Count, counts_of
 from .decision import Decision, Key, check_text
 from .errors import AlreadyRunning, DeferredRequest, LimitReached, SluiceError, Undecided
+from .outcome import shadow_suffixes
 
 log = logging.getLogger("sluice")
 
@@ -78,38 +79,10 @@ class Question:
         }
 
 
-class Added(dict[str, str]):
-    """The headers that the limiters of a request add to its response."""
-
-    #: A limiter has counted the request for an API key, so shared caches must not store the response.
-    is_private = False
-
-    def complete(self, status: int, headers: HeaderList) -> HeaderList:
-        """Returns the application's headers, with those that they lack."""
-        present = {name.lower() for name, _ in headers}
-        headers = [*headers, *((name, value) for name, value in self.items() if name.lower() not in present)]
-        return private(status, headers) if self.is_private else headers
-
-
-def added_headers(scope: MutableMapping[str, Any]) -> Added:
-    """Returns the headers for the response, which all limiters of a request keep in its scope or environ."""
-    added: Added = scope.setdefault("sluice.headers", Added())
-    return added
-
-
-def add_headers(scope: MutableMapping[str, Any], headers: Mapping[str, str], keys: list[Key]) -> Added:
-    """Adds the headers of a limiter that has allowed a request for these keys, and returns all.
-
-    For the tier's windows, and for each meter by itself, those of the tightest limiter stay.
-    """
-
-    def room(h: Mapping[str, str], name: str) -> tuple[float, float]:
-        meter = "".join(name.split("-", 3)[3:])  # as Tokens of X-RateLimit-Limit-Tokens
-        suffix = meter and f"-{meter}"
-        return float(h.get(f"X-RateLimit-Remaining{suffix}", math.inf)), -float(h.get(f"X-RateLimit-Reset{suffix}", 0))
-
+def add_headers(scope: MutableMapping[str, Any], shown: Shown, keys: list[Key]) -> Added:
+    """Adds the headers of a limiter that has allowed a request for these keys, and returns those of all limiters."""
     added = added_headers(scope)
-    added.update({n: value for n, value in headers.items() if n not in added or room(headers, n) < room(added, n)})
+    added.add(shown)
     added.is_private |= needs_privacy((key.key for key in keys), scope)
     return added
 
@@ -121,7 +94,7 @@ def note_count(scope: MutableMapping[str, Any], limiter: object, decision: Decis
         counts_of(scope).append(Count(getattr(limiter, "_cluster", limiter), counted))
 
 
-def id_of(request: HasHeaders, scope: MutableMapping[str, Any]) -> str:
+def _id_of(request: HasHeaders, scope: MutableMapping[str, Any]) -> str:
     """Returns the id of a request. If no limiter has allowed it, its key can only be guessed."""
     known = added_headers(scope).get("X-Request-Id")
     return known or request_id(request.headers.get("x-request-id"), bearer()(request))
@@ -211,7 +184,7 @@ class Rules[R]:
         answer = refusal(cause)
         decision = cause.decision if isinstance(cause, LimitReached) else cause
         if isinstance(decision, Decision):
-            answer.headers.update(self.headers(decision, request_id))
+            answer.headers.update(self._headers(decision, request_id))
         answer.headers["X-Request-Id"] = request_id
         if self._refuse is not None:
             self._refuse(answer)
@@ -220,7 +193,17 @@ class Rules[R]:
         answer.headers = dict({name.lower(): (name, value) for name, value in headers}.values())
         return answer
 
-    def headers(self, decision: Decision, request_id: str) -> dict[str, str]:
+    def refusal_of_raised(
+        self, error: LimitReached | SluiceError, request: HasHeaders, scope: MutableMapping[str, Any]
+    ) -> Refusal:
+        """Returns the response for an error that a handler has not caught."""
+        added_headers(scope).is_refused = True
+        return self.refusal(error, _id_of(request, scope))
+
+    def shown(self, decision: Decision, request_id: str) -> Shown:
         """Returns the headers for the response to a request that may pass."""
+        return Shown(self._headers(decision, request_id), shadow_suffixes(decision))
+
+    def _headers(self, decision: Decision, request_id: str) -> dict[str, str]:
         ietf = ietf_headers(decision) if self._ietf else {}
         return {**rate_limit_headers(decision), **ietf, "X-Request-Id": request_id}

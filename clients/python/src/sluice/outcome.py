@@ -86,7 +86,8 @@ class WouldDeny:
 class Decision:
     """Whether a request may pass, and how much its key has left.
 
-    Of several windows, and of several keys, the numbers are those of the tightest.
+    Of several windows, and of several keys, the numbers are those of the tightest. A shadow tier's limit is reported
+    only if no enforced key has such a limit.
     """
 
     allowed: bool
@@ -167,8 +168,8 @@ def allowance(
 def rate_limit_headers(decision: Decision) -> dict[str, str]:
     """Returns X-RateLimit-*, also those of meters, and Retry-After after a denial that waiting helps."""
     headers = {}
-    states = {"": _plain_state(decision), **{f"-{name.title()}": meter for name, meter in decision.meters.items()}}
-    for suffix, state in states.items():
+    for suffix, name in _shown_limits(decision).items():
+        state = decision.meters[name] if name else decision
         if state.limit > 0 and decision.reason not in _WITHOUT_NUMBERS:
             headers[f"X-RateLimit-Limit{suffix}"] = str(state.limit)
             headers[f"X-RateLimit-Remaining{suffix}"] = str(state.remaining)
@@ -179,18 +180,42 @@ def rate_limit_headers(decision: Decision) -> dict[str, str]:
     return headers
 
 
-def _plain_state(decision: Decision) -> Decision | Meter:
+def shadow_suffixes(decision: Decision) -> list[str]:
+    """Returns the suffixes of the X-RateLimit-* headers that report a shadow tier's limit."""
+    if not (decision.shadow or decision.each):
+        return []
+    return [suffix for suffix, name in _shown_limits(decision).items() if _is_shadow(decision, name)]
+
+
+def _shown_limits(decision: Decision) -> dict[str, str]:
+    """Returns the meter that each header suffix, such as -Tokens, reports. The name "" means the request windows."""
+    if not decision.meters:
+        return {"": ""}
+    return {"": _plain_limit(decision), **{f"-{name.title()}": name for name in decision.meters}}
+
+
+def _plain_limit(decision: Decision) -> str:
     """Returns the limit for the headers without a meter's name.
 
     That is the meter that denied the request, or else the request windows, or else the tightest meter that it used.
+    Enforced limits come before those of shadow tiers.
     """
     meters = {name: meter for name, meter in sorted(decision.meters.items()) if meter.limit > 0}
     if decision.denied_by in meters:
-        return meters[decision.denied_by]
-    used = [meter for name, meter in meters.items() if name not in decision._watched]
-    if decision.limit > 0 or not used:
-        return decision
-    return min(used, key=lambda meter: (meter.remaining, -meter.reset))
+        return decision.denied_by
+    if decision.limit > 0 and not decision.shadow:
+        return ""
+    used = [name for name in meters if name not in decision._watched]
+    used.sort(key=lambda name: (meters[name].remaining, -meters[name].reset))
+    candidates = ["", *used] if decision.limit > 0 else used
+    return min(candidates, key=lambda name: _is_shadow(decision, name), default="")
+
+
+def _is_shadow(decision: Decision, meter: str) -> bool:
+    """Reports whether only shadow tiers limit the meter, or the requests if `meter` is empty."""
+    if not meter:
+        return decision.shadow
+    return all(d.shadow for d in decision.each or (decision,) if meter in d.meters and d.meters[meter].limit)
 
 
 def suggested_wait(decision: Decision) -> float | None:

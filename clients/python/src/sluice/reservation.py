@@ -6,7 +6,7 @@ from contextlib import AbstractAsyncContextManager, AsyncExitStack
 from dataclasses import replace
 
 from .client import Sluice
-from .decision import Decision, Key, Meter, Meters
+from .decision import Decision, Key, Meter, Meters, together
 from .errors import LimitReached, PromptTooLarge, SluiceError
 from .estimate import Need
 from .held import Lease
@@ -76,6 +76,19 @@ class Reservation:
         has_organization = any(self._keys[i].tier == "@organization" for i in late)
         for group in [list(late)] if has_organization else [[i] for i in late]:
             await self._count_late([self._keys[i] for i in group], [late[i] for i in group])
+
+    def corrected(self, decision: Decision, used: Callable[[int], int | None]) -> Decision:
+        """Returns the decision of `take` with the remaining tokens that `settle` would leave."""
+        if not decision.decided:
+            return decision
+        each = list(decision.each or (decision,))
+        for i, amount in self.amounts.items():
+            state, tokens = each[i].meters.get(self._meter), used(amount)
+            is_counted = not (each[i].shadow and decision.would_deny)
+            if state and tokens is not None and is_counted:
+                state = replace(state, remaining=max(0, min(state.remaining + amount - tokens, state.limit)))
+                each[i] = replace(each[i], meters={**each[i].meters, self._meter: state})
+        return replace(decision, meters=together(each, True, None).meters)
 
     def _hold(self, need: Need) -> AbstractAsyncContextManager[Lease]:
         meters = FlexibleMeters({**self._meters, self._meter: need.total}, {self._meter: need.prompt})

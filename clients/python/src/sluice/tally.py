@@ -168,6 +168,12 @@ class Tally:
         """Whether the stream has output that no usage covers yet."""
         return self._stream.unreported_bytes > 0
 
+    @property
+    def is_streaming(self) -> bool:
+        """Whether a stream has begun, and has not yet ended with its usage."""
+        stream = self._stream
+        return stream != _Call() and not (stream.has_report and (stream.ended or stream.finished))
+
     def copy(self) -> Tally:
         return replace(self, _stream=replace(self._stream))
 

@@ -85,6 +85,12 @@ class Usage:
         if self._reservation is not None:
             await self._reservation.settle(self._used)
 
+    def _corrected_headers(self) -> dict[str, str]:
+        """Returns the rate limit headers with the usage that the caller has reported, or none if it is not final."""
+        if self._reservation is None or not self._from_caller or self._tally.is_streaming:
+            return {}
+        return self._reservation.corrected(self.decision, self._used).headers
+
     def _used(self, reserved: int) -> int | None:
         """Returns `tokens` for a key that has reserved this amount."""
         tally = self._tally

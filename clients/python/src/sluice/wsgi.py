@@ -45,7 +45,7 @@ class SluiceWSGI:
             return _answer(self._rules.refusal(error, question.request_id), start_response)
         if decision is None or not decision.allowed:
             return _answer(self._rules.refusal(decision, question.request_id), start_response)
-        added = add_headers(environ, self._rules.headers(decision, question.request_id), question.keys)
+        added = add_headers(environ, self._rules.shown(decision, question.request_id), question.keys)
         note_count(environ, self._limiter, decision, question.keys)
         has_length = False
 
