@@ -57,8 +57,12 @@ func (d *decoder) document(data []byte) *yaml.Node {
 	if len(d.Problems) > 0 {
 		p := &d.Problems[0]
 		lines := bytes.Split(textfile.Decode(data), []byte("\n"))
-		if strings.HasPrefix(p.Text, "not YAML") && 0 < p.Line && p.Line <= len(lines) && plainBraces.Match(lines[p.Line-1]) {
+		switch {
+		case !strings.HasPrefix(p.Text, "not YAML") || p.Line < 1 || p.Line > len(lines):
+		case plainBraces.Match(lines[p.Line-1]):
 			p.Text += "; put quotes around a pattern with braces"
+		case bytes.Contains(lines[p.Line-1], []byte("${")):
+			p.Text += "; put quotes around a text with a placeholder, and single quotes around JSON"
 		}
 	}
 	return doc.Root

@@ -68,9 +68,14 @@ func (c advisor) unverifiedMeters(user string, names []string, details ...any) (
 }
 
 // orUse returns the end of a fix that lists some of the names that exist, or "" if there are none.
+// It leaves out those that could be API keys.
 func orUse(names []string) string {
+	return orUseAny(slices.DeleteFunc(names, func(name string) bool { return !policy.Showable(name) }))
+}
+
+// orUseAny is orUse for names that aren't the user's own text.
+func orUseAny(names []string) string {
 	const most = 12
-	names = slices.DeleteFunc(names, func(name string) bool { return !policy.Showable(name) })
 	if len(names) == 0 {
 		return ""
 	}

@@ -1,13 +1,13 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"mime"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v4"
 
@@ -38,13 +38,10 @@ func (d responseDecoder) responses(m yamlfile.Mapping) template.List {
 	all := d.refusals(m.Get("refusals"))
 	for _, f := range d.entries(m.Get("responses")) {
 		fields, ok := d.Mapping(f, "when", "headers", "status", "body", "type", "message")
-		e := d.entry(fields, "error", "reason", "meter", "window", "also", "tier")
-		if ok && e.Headers == nil && !slices.ContainsFunc([]string{"headers", "status", "body", "type", "message"}, func(name string) bool {
-			return fields.Get(name).Given()
-		}) {
-			d.Report(f, "changes nothing: add headers, status, body or message. Indent them as far as when")
+		if ok && (len(f.Value.Content) == 0 || len(f.Value.Content) == 2 && fields.Get("when").Given()) {
+			d.Report(f, "changes nothing: add headers, status, body or message to this entry, without a dash in front of them")
 		}
-		all = append(all, e)
+		all = append(all, d.entry(fields, "error", "reason", "meter", "window", "also", "tier"))
 	}
 	return all
 }
@@ -125,35 +122,31 @@ func (d responseDecoder) entry(m yamlfile.Mapping, conditions ...string) templat
 	var err error
 	switch t := d.errorText(m); {
 	case t.hasBody:
+		f := m.Get("body")
+		if f.Value.Style&yaml.LiteralStyle != 0 {
+			e.BodyLine = f.Value.Line + 1
+		}
 		if e.Body, err = template.ParseBody(t.body, t.contentType); err != nil {
-			d.reportTemplate(m.Get("body"), err)
+			if syntax, ok := errors.AsType[*template.SyntaxError](err); ok {
+				f.Line = cmp.Or(bodyLineOf(&e, &syntax.Placeholder), f.Line)
+			}
+			d.Report(f, "%v", err)
 		}
 	case t.message != "":
 		e.Message = new(template.Text)
 		if *e.Message, err = template.Parse(t.message); err != nil {
-			d.reportTemplate(m.Get("message"), err)
+			d.Report(m.Get("message"), "%v", err)
 		}
 	}
 	return e
 }
 
-// reportTemplate reports the error of the template in f. In a text of several lines, it finds the line
-// of a wrong placeholder.
-func (d responseDecoder) reportTemplate(f field, err error) {
-	if syntax, ok := errors.AsType[*template.SyntaxError](err); ok {
-		f.Line = lineOf(f, syntax.Source)
+// bodyLineOf returns the line of the file that has p, a placeholder in the body of e, or 0 if that is unknown.
+func bodyLineOf(e *template.Entry, p *template.Placeholder) int {
+	if e.BodyLine == 0 {
+		return 0
 	}
-	d.Report(f, "%v", err)
-}
-
-// lineOf returns the line on which the text f has source. It is known only for a literal block, and
-// is otherwise the line of the field.
-func lineOf(f field, source string) int {
-	before, _, found := strings.Cut(f.Value.Value, source)
-	if !found || f.Value.Style&yaml.LiteralStyle == 0 {
-		return f.Line
-	}
-	return f.Value.Line + 1 + strings.Count(before, "\n")
+	return e.BodyLine + p.Line
 }
 
 // An errorText has the fields body, type and message of an entry.
@@ -223,7 +216,7 @@ func (d responseDecoder) headers(f field) []template.Header {
 		switch {
 		case !ok || slices.Contains(names[:i], name): // reported already
 		case err != nil:
-			d.reportTemplate(m.Get(name), err)
+			d.Report(m.Get(name), "%v", err)
 		case slices.ContainsFunc(all, func(h template.Header) bool { return h.Key == header.Key }):
 			d.Report(m.Get(name), "is given twice, because the names of headers have no case: remove one")
 		default:
@@ -238,9 +231,9 @@ func (d responseDecoder) when(f field, conditions []string) (w template.When) {
 	w.Errors = conditionValues(d, m.Get("error"), func(text string) (contract.Code, error) {
 		return contract.Code(text), checkChoice(text, errorCodes())
 	})
-	w.Reasons = conditionValues(d, m.Get("reason"), func(text string) (string, error) { return text, checkChoice(text, template.Reasons) })
+	w.Reasons = conditionValues(d, m.Get("reason"), func(text string) (string, error) { return text, checkChoice(text, template.Reasons()) })
 	w.Meters = conditionValues(d, m.Get("meter"), func(text string) (string, error) { return text, template.CheckMeter(text) })
-	w.Windows = conditionValues[time.Duration](d, m.Get("window"), template.ParseWindow)
+	w.Windows = conditionValues(d, m.Get("window"), template.ParseWindow)
 	anyName := func(text string) (string, error) { return text, nil }
 	w.Also, w.Tiers = conditionValues(d, m.Get("also"), anyName), conditionValues(d, m.Get("tier"), anyName)
 	return w

@@ -45,7 +45,7 @@ func (c validator) redact(found []problem) {
 }
 
 // problems returns the problems of c, or nil. Without a Policy it does not check the anonymous tier and the routes. The
-// problems have no Line, and may quote an API key: pass them to redact before they are shown.
+// problems mostly have no Line, and may quote an API key: pass them to redact before they are shown.
 func (c validator) problems() []problem {
 	var found []problem
 	report := func(field, format string, args ...any) {

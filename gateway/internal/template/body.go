@@ -62,9 +62,9 @@ func (t *Text) markJSONValues() error {
 		}
 		switch {
 		case escaped:
-			return &SyntaxError{p.Source, errors.New("remove the backslash in front of it. For a literal ${, write $${")}
+			return &SyntaxError{p.Placeholder, errors.New("remove the backslash in front of it. For a literal ${, write $${")}
 		case inString && p.Name == Usage:
-			return &SyntaxError{p.Source, errors.New("it is a JSON object, so remove the quotes around it")}
+			return &SyntaxError{p.Placeholder, errors.New("it is a JSON object, so remove the quotes around it")}
 		}
 		p.isJSON = !inString
 	}

@@ -74,6 +74,9 @@ func (f *Facts) window(p *Placeholder) (best *Window) {
 	return best
 }
 
+// HasValue reports whether p has a value.
+func (f *Facts) HasValue(p *Placeholder) bool { return len(f.appendValue(nil, p)) > 0 }
+
 // appendValue appends the value of p as text. It appends nothing if there is no value.
 func (f *Facts) appendValue(b []byte, p *Placeholder) []byte {
 	switch p.Name {

@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"time"
-
-	"github.com/overten/sluice/limiter/contract"
 )
 
 // A List has the entries of responses, or of a route's respond. Every entry that matches applies, and
@@ -22,41 +19,13 @@ type Entry struct {
 	Body    *Body
 	Message *Text
 
-	Field string // its path in the file, such as responses[2]
-}
-
-// When is a condition. Each list that isn't empty must have the response's value.
-type When struct {
-	Errors  []contract.Code
-	Reasons []string
-	Meters  []string
-	Windows []time.Duration
-	Also    []string
-	Tiers   []string
-}
-
-// Reasons are the values that When.Reasons can have.
-var Reasons = []string{
-	"rate_limited", "concurrency_limited", "cost_exceeds_limit", "key_missing", "key_unknown", "key_revoked", "key_suspended", "not_in_plan",
+	// For messages.
+	Field    string // its path in the file, such as responses[2]
+	BodyLine int    // on which the body begins, if the file has each of its lines on a line of its own; else 0
 }
 
 // UsageDocument is the respond that shows a caller's usage in Sluice's own format.
 var UsageDocument = List{{Body: &Body{Text{[]part{{Placeholder: Placeholder{Name: Usage}, isJSON: true}}, "\n"}, jsonType}}}
-
-// NeedsError reports whether only an error of the gateway can match.
-func (w *When) NeedsError() bool {
-	return len(w.Errors)+len(w.Reasons)+len(w.Meters)+len(w.Windows)+len(w.Also) > 0
-}
-
-// Matches reports whether the condition holds for a response.
-func (w *When) Matches(f *Facts) bool {
-	return allows(w.Errors, f.Error) && allows(w.Reasons, f.Reason) && allows(w.Meters, f.Meter) &&
-		allows(w.Windows, f.Window) && allows(w.Also, f.Also) && allows(w.Tiers, f.Tier)
-}
-
-func allows[T comparable](list []T, value T) bool {
-	return len(list) == 0 || slices.Contains(list, value)
-}
 
 // Content is what the matching entries of a List say about a response, apart from its headers.
 type Content struct {

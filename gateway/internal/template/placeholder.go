@@ -45,7 +45,9 @@ type Placeholder struct {
 	Meter  string        // or contract.Requests
 	Window time.Duration // as in limiter.Window
 
-	Source string // as it is written, for messages
+	// For messages.
+	Source string // as it is written
+	Line   int    // within its text, from 0
 }
 
 const placeholderForms = "write ${tier}, ${renews_on}, ${date}, ${time}, ${usage}, or a count such as ${remaining}, " +

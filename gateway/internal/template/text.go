@@ -25,24 +25,25 @@ func Literal(text string) Text { return Text{tail: text} }
 
 // A SyntaxError describes a placeholder that can't be read.
 type SyntaxError struct {
-	Source string // the placeholder, or its beginning
-	Err    error  // says how to fix it
+	Placeholder
+	Fix error
 }
 
 func (e *SyntaxError) Error() string {
-	return fmt.Sprintf("%.80q is not a valid placeholder: %v", e.Source, e.Err)
+	return fmt.Sprintf("%.80q is not a valid placeholder: %v", e.Source, e.Fix)
 }
 
 // Parse compiles text. The error is a *SyntaxError.
 func Parse(text string) (Text, error) {
 	var t Text
 	var literal strings.Builder
-	for {
+	for line := 0; ; {
 		before, rest, found := strings.Cut(text, "${")
 		if !found {
 			t.tail = literal.String() + text
 			return t, nil
 		}
+		line += strings.Count(before, "\n")
 		if literal.WriteString(before); strings.HasSuffix(before, "$") { // $${
 			literal.WriteByte('{')
 			text = rest
@@ -51,11 +52,11 @@ func Parse(text string) (Text, error) {
 		end := strings.IndexAny(rest, "}\"\n")
 		if end < 0 || rest[end] != '}' {
 			source, _, _ := strings.Cut("${"+rest, "\n")
-			return Text{}, &SyntaxError{source, errUnclosed}
+			return Text{}, &SyntaxError{Placeholder{Source: source, Line: line}, errUnclosed}
 		}
 		p, err := parsePlaceholder(rest[:end])
-		if err != nil {
-			return Text{}, &SyntaxError{p.Source, err}
+		if p.Line = line; err != nil {
+			return Text{}, &SyntaxError{p, err}
 		}
 		t.parts, text = append(t.parts, part{before: literal.String(), Placeholder: p}), rest[end+1:]
 		literal.Reset()
