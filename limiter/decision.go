@@ -337,22 +337,27 @@ func (ev *evaluation) decideAcquisition(cost *Cost, noSlot bool) Decision {
 func (ev *evaluation) windowStates(part *state, cost Cost, allowed bool) []WindowState {
 	states := make([]WindowState, ev.tier.n)
 	for i := range states {
-		w, u := ev.tier.windows[i], ev.usage[i]
-		s := WindowState{Window: ev.tier.spec.Windows[i], Used: u.used, Remaining: u.remaining(w), WarmUp: ev.warmUp(part, i)}
-		if s.Remaining < w.limit {
+		s, w, u := &states[i], ev.tier.windows[i], ev.usage[i]
+		if s.Used, s.Remaining = u.used, u.remaining(w); s.Remaining < w.limit {
 			s.Reset = ev.waitOf(i, s.Remaining+1)
 		}
 		if units := max(uint32(cost), 1); !allowed && units <= w.limit {
 			s.RetryAfter = ev.waitOf(i, units)
 		}
-		switch s.Kind = ev.tier.KindOf(s.Window); w.kind {
-		case calendarWindow:
-			s.End = ev.calendar.of[w.unit].renewal
-			s.EndAt = ev.calendar.clock.boundary(s.End)
-		case fixedWindow:
-			s.EndAt = ev.calendar.clock.fixedBoundary(ev.fixed)
-		}
-		states[i] = s
+		ev.describeWindow(part, i, s)
 	}
 	return states
+}
+
+// describeWindow sets those fields of s, the state of window i, that don't depend on what is counted.
+func (ev *evaluation) describeWindow(part *state, i int, s *WindowState) {
+	s.Window, s.WarmUp = ev.tier.spec.Windows[i], ev.warmUp(part, i)
+	s.Kind = ev.tier.KindOf(s.Window)
+	switch w := &ev.tier.windows[i]; w.kind {
+	case calendarWindow:
+		s.End = ev.calendar.of[w.unit].renewal
+		s.EndAt = ev.calendar.clock.boundary(s.End)
+	case fixedWindow:
+		s.EndAt = ev.calendar.clock.fixedBoundary(ev.fixed)
+	}
 }

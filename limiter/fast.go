@@ -48,8 +48,8 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 }
 
 // checkCalendarFast is checkFast for a tier with one calendar window next to a sliding window or a bucket, and a key that has
-// counted in the current period before.
-func (t *Table) checkCalendarFast(p *partition, r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
+// counted in the current period before. If it counts the request, it also sets *windows, unless that is nil.
+func (t *Table) checkCalendarFast(p *partition, r *record, tier *Tier, cost Cost, now Instant, d *Decision, windows *[]WindowState) bool {
 	if tier.fastPart == nil || r == nil {
 		return false
 	}
@@ -65,6 +65,11 @@ func (t *Table) checkCalendarFast(p *partition, r *record, tier *Tier, cost Cost
 	p.countMore(p.find(r.id.ofPeriod(w.unit, c.record)), uint32(cost), tier.calendarTick[w.unit], w.unit.retention(), now)
 	d.Exactness = max(d.Exactness, exactness)
 	remaining, wait := w.limit-c.used-uint32(cost), clock.until(c.renewal, now)
+	if windows != nil {
+		ev := evaluation{tier: tier, now: now}
+		ev.calendar.clock, ev.calendar.of[w.unit] = clock, c
+		*windows = ev.fastWindows(&p.state, d, &Decision{Limit: w.limit, Remaining: remaining, Reset: wait})
+	}
 	if remaining < d.Remaining || remaining == d.Remaining && (wait > d.Reset || wait == d.Reset && isFirst) {
 		d.Limit, d.Remaining, d.Reset = w.limit, remaining, wait
 	}
@@ -75,15 +80,15 @@ func (t *Table) checkCalendarFast(p *partition, r *record, tier *Tier, cost Cost
 }
 
 // checkMetersFast decides, counts and records a check and up to four meters, if checkFast would allow each of them. It then sets
-// the answers in meters, and d to that of the whole call. If not, for a repeat, or with Peek, Explain or Pending, it returns false and has counted
-// nothing: the caller goes on with checkAllLocked. It ignores check.Meters, and calls raiseLargest itself. d must be zero but for
+// the answers in meters, and d to that of the whole call. If not, for a repeat, or with Peek or Pending, it returns false and has counted
+// nothing: the caller goes on with checkAllLocked. It ignores check.Meters and check.Explain, and calls raiseLargest itself. d must be zero but for
 // its Permit. The caller has locked p and asked mayDecide.
 func (p *partition) checkMetersFast(check *KeyCheck, meters Meters, now Instant, d *Decision) bool {
 	var found [4]struct {
 		record *record
 		tier   *Tier
 	}
-	if check.Peek || check.Explain || check.Pending != nil || len(meters) > len(found) || p.counted.has(check.ID, now) {
+	if len(meters) > len(found) || !p.mayCheckFast(check, now) {
 		return false
 	}
 	for i := range meters {
@@ -110,4 +115,47 @@ func (p *partition) checkMetersFast(check *KeyCheck, meters Meters, now Instant,
 	meters.join(d)
 	p.counted.add(check.ID, now)
 	return true
+}
+
+func (p *partition) mayCheckFast(check *KeyCheck, now Instant) bool {
+	return !check.Peek && check.Pending == nil && !p.counted.has(check.ID, now)
+}
+
+// explainFast is checkMetersFast for a check with Explain. Without meters it also handles what checkCalendarFast does.
+func (t *Table) explainFast(p *partition, check *KeyCheck, meters Meters, now Instant, d *KeyDecision) bool {
+	tier := check.Tier
+	if len(meters) == 0 && tier.n != 1 {
+		p.raiseLargest(tier.maxLimit, now)
+		if !p.mayCheckFast(check, now) || !t.checkCalendarFast(p, p.find(check.Key.ID), tier, check.Cost, now, &d.Decision, &d.Windows) {
+			return false
+		}
+		p.counted.add(check.ID, now)
+		return true
+	}
+	if !p.checkMetersFast(check, meters, now, &d.Decision) {
+		return false
+	}
+	ev := evaluation{tier: tier, now: now}
+	d.Windows = ev.fastWindows(&p.state, &d.Decision, nil)
+	for i := range meters {
+		ev.tier = tier.Meter(meters[i].Name)
+		meters[i].Windows = ev.fastWindows(&p.state, &meters[i].Decision, nil)
+	}
+	return true
+}
+
+// fastWindows is windowStates after a fast path has counted a request. rate has the numbers of the sliding
+// window or the bucket, and quota those of the calendar window, if there is one. ev needs only its tier,
+// its instant and that window's period.
+func (ev *evaluation) fastWindows(part *state, rate, quota *Decision) []WindowState {
+	states := make([]WindowState, ev.tier.n)
+	for i := range states {
+		s, d := &states[i], rate
+		if ev.tier.windows[i].isCalendar() {
+			d = quota
+		}
+		s.Used, s.Remaining, s.Reset = d.Limit-d.Remaining, d.Remaining, d.Reset
+		ev.describeWindow(part, i, s)
+	}
+	return states
 }

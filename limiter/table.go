@@ -71,7 +71,7 @@ func (t *Table) checkPlain(p *partition, id Identity, tier *Tier, cost Cost, now
 	}
 	p.raiseLargest(tier.maxLimit, now)
 	r := p.find(id)
-	if p.checkFast(r, tier, cost, now, d) || tier.hasCalendar && t.checkCalendarFast(p, r, tier, cost, now, d) {
+	if p.checkFast(r, tier, cost, now, d) || tier.hasCalendar && t.checkCalendarFast(p, r, tier, cost, now, d, nil) {
 		return true
 	}
 	if tier.n == 0 {

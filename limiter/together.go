@@ -70,13 +70,17 @@ func (t *Table) CheckAll(checks []KeyCheck, now Instant) (decisions []KeyDecisio
 
 // CheckMeters decides a request for one key and its meters, if any, and counts all of their costs or none. It ignores check.Meters, and
 // sets the answer of each meter in meters. d is that of the whole call; with a shadow tier the caller passes it to Shade. If the
-// partition may not be decided for at now, its Exactness is Undecided and nothing is counted. For a few meters that allow the
-// check it allocates nothing. It locks the key's partition.
+// partition may not be decided for at now, its Exactness is Undecided and nothing is counted. For a few meters that allow a
+// check without Explain it allocates nothing. It locks the key's partition.
 func (t *Table) CheckMeters(check KeyCheck, meters Meters, now Instant) (d KeyDecision) {
 	p := &t.partitions[check.Key.Partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now = p.advanceClock(now); t.mayDecide(p, now) && !p.checkMetersFast(&check, meters, now, &d.Decision) {
+	switch now = p.advanceClock(now); {
+	case !t.mayDecide(p, now):
+	case check.Explain && t.explainFast(p, &check, meters, now, &d):
+	case !check.Explain && p.checkMetersFast(&check, meters, now, &d.Decision):
+	default:
 		keys := [1]checkedKey{{KeyCheck: check, named: meters}}
 		t.checkAllLocked(keys[:], now)
 		d = keys[0].answer
