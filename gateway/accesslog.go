@@ -80,7 +80,7 @@ func (s *summary) accessLine() []byte {
 		DurationMS: float64(time.Since(in.begun).Microseconds()) / 1000,
 		DeniedBy:   s.deniedBy(), WouldDenyBy: s.decision.wouldDenyBy,
 	}
-	if id := s.out.upstreamID; contract.ValidRequestID(id) && !in.rules.revealsKey(id, in.http, in.key) {
+	if id := s.out.upstreamID; contract.ValidRequestID(id) && !in.revealsKey(id) {
 		e.UpstreamID = id
 	}
 	s.describeCaller(&e)

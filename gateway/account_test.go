@@ -102,7 +102,7 @@ func TestCustomersDoNotSeeTheAccount(t *testing.T) {
 func TestAHiddenHeaderStillSetsTheCost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{raw: "HTTP/1.1 204 X\r\nX-Litellm-Units: 2\r\n\r\n", config: func(c *config.Config) {
-			c.UpstreamKey, c.Routes = providerKey, []route.Rule{{Pattern: "/", Cost: 5, CostHeader: "X-Litellm-Units"}}
+			c.UpstreamKey, c.Routes = providerKey, []route.Rule{{Pattern: "/", Cost: 5, CostFrom: reportedIn("X-Litellm-Units")}}
 		}})
 		r.request(t, "GET", "/", free, nil)
 		if left := r.left(t, free); left != 8 {

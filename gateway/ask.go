@@ -151,8 +151,8 @@ func (q *inquiry) limiterRequest() admit.Request {
 func callFor(l *route.Limits, r *rules) admit.Request {
 	req := admit.Request{
 		Key: l.Own.Key, Tier: l.Own.TierName, Organization: l.Own.Organization, Quota: quotaOf(l.Own.Tier),
-		Cost: l.Cost, Meters: client.MetersOf(l.Meters), Run: l.Run, Reserve: l.Estimated, EstimatedCost: l.Estimated,
-		Lockout: r.OnDenial,
+		Cost: l.Cost, Meters: client.MetersOf(l.Meters), Run: l.Run, Lockout: r.OnDenial,
+		Reserve: l.Estimated || len(l.EstimatedMeters) > 0, EstimatedCost: l.Estimated, EstimatedMeters: client.MetersOf(l.EstimatedMeters),
 	}
 	if l.Shared.Tier != nil {
 		req.Also = []client.CheckRequest{checkOf(l.Shared)}

@@ -39,7 +39,7 @@ func (c *caller) bodyRejection(size int64) *contract.Error {
 func (q *inquiry) applyNodesMaxBody(d *client.Decision) {
 	if q.caller.standIn && q.rejection == nil {
 		q.caller.nodesMaxBody = d.MaxBody
-		q.rejection = q.caller.bodyRejection(max(q.in.http.ContentLength, q.reading.bytes))
+		q.rejection = q.caller.bodyRejection(max(q.in.bodySize(), q.reading.bytes))
 	}
 }
 

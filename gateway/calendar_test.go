@@ -219,7 +219,7 @@ func TestTheQuotaOfAnAddressIsNotCalledThatOfAKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy = mustParse(t, "{tiers: {anonymous: {windows: [{limit: 1, per: calendar_day}], meters: {search: [{limit: 9}]}}}, default_tier: anonymous}")
-			c.Routes = []route.Rule{{Pattern: "/", Public: true}, {Pattern: "/meter", Public: true, API: modelapi.OpenAI, CostHeader: "X-Cost", Meters: map[string]uint32{"search": 1}}}
+			c.Routes = []route.Rule{{Pattern: "/", Public: true}, {Pattern: "/meter", Public: true, API: modelapi.OpenAI, CostFrom: reportedIn("X-Cost"), Meters: map[string]uint32{"search": 1}}}
 		}})
 		r.request(t, "GET", "/", "", nil)
 		for _, path := range []string{"/", "/meter"} {

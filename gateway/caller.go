@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"net/http"
 	"strings"
 
 	"github.com/overten/sluice/client"
@@ -77,7 +76,7 @@ func (c *caller) restrictUnknownKey(r *rules, rule *route.Rule) {
 
 // rejection returns the error for a request that must not pass however much of its limit is left, such
 // as one with an unknown key, or nil. rule and plain are the results of [route.Table.Match].
-func (c *caller) rejection(r *http.Request, rule *route.Rule, plain bool) *contract.Error {
+func (c *caller) rejection(in *request, rule *route.Rule, plain bool) *contract.Error {
 	switch {
 	case c.Status == policy.Suspended:
 		return c.suspension()
@@ -88,12 +87,21 @@ func (c *caller) rejection(r *http.Request, rule *route.Rule, plain bool) *contr
 		return &contract.Error{Code: contract.InvalidAPIKey}
 	case !plain:
 		return route.Ambiguous
-	case strings.ContainsFunc(r.Header.Get("Upgrade"), httptext.Unprintable):
+	case strings.ContainsFunc(in.http.Header.Get("Upgrade"), httptext.Unprintable):
 		return &contract.Error{Code: contract.InvalidRequest, Message: "The Upgrade header names no protocol."}
 	case !rule.IsFor(c.Tier):
 		return &contract.Error{Code: contract.Forbidden, Message: "The tier of " + c.tierOwner() + " may not use this endpoint."}
 	}
-	return c.bodyRejection(r.ContentLength)
+	return c.bodyRejection(in.bodySize())
+}
+
+// memoryOwner returns whom the memory for the request's body counts for. That is the address if neither
+// the policy nor the application knows the key, because a client can invent any number of those.
+func (c *caller) memoryOwner(in *request) string {
+	if c.TierName == "" || c.IsUnverified() {
+		return in.addressKey()
+	}
+	return c.Key
 }
 
 // suspension returns the error for a suspended caller.

@@ -20,8 +20,8 @@ const costHeader = "X-Request-Cost"
 func costly(c *config.Config) {
 	c.Routes = append(c.Routes,
 		route.Rule{Pattern: "POST /export", Cost: 4},
-		route.Rule{Pattern: "POST /chat", Cost: 6, CostHeader: "x-request-cost"},
-		route.Rule{Pattern: "POST /long-chat", Run: true, Cost: 6, CostHeader: costHeader},
+		route.Rule{Pattern: "POST /chat", Cost: 6, CostFrom: reportedIn("x-request-cost")},
+		route.Rule{Pattern: "POST /long-chat", Run: true, Cost: 6, CostFrom: reportedIn(costHeader)},
 	)
 }
 

@@ -12,7 +12,8 @@ import (
 
 // The form of a value doesn't always tell whether it is the request's key. Without prefixes, a user's
 // session token in another header looks like a second key. A value with a comma may be one key, or two
-// headers that a proxy has joined. In both cases, the key is the value that a customer has.
+// headers that a proxy has joined. A dot in a path may belong to the key, or begin a suffix such as .json.
+// In all these cases, the key is the value that a customer has.
 
 // customersKey returns the one value of the request that is a customer's key, even a revoked one. It
 // returns "" if there is none, or if the upstream might read another customer's key. readable are the
@@ -21,10 +22,11 @@ import (
 // If no value is known and a lookup has failed, it returns that value, so that the client is told to retry.
 func (in *request) customersKey(readable []keysource.Key) string {
 	r := in.rules
-	values := r.KeyFrom.Values(r.keyPlacesOf(in.http), r.KeyPrefixes)
+	values := r.KeyFrom.Values(in.keyPlaces(), r.KeyPrefixes)
 	switch {
 	case len(values) == 0, len(values) > keysource.MaxCandidates, len(readable) == keysource.MaxCandidates:
 		return ""
+	case in.areCutsOfPathKey(values):
 	case len(r.KeyPrefixes) > 0 && (len(values) > 1 || !strings.Contains(values[0], ",")): // whatever has a prefix is meant as a key
 		return ""
 	}
@@ -45,6 +47,13 @@ func (in *request) customersKey(readable []keysource.Key) string {
 		return ""
 	}
 	return known[0]
+}
+
+// areCutsOfPathKey reports whether the sorted values are one segment of the path, cut off at different points.
+func (in *request) areCutsOfPathKey(values []string) bool {
+	return len(values) > 1 && !slices.ContainsFunc(values, func(v string) bool {
+		return !slices.Contains(in.pathKeys, v) || !strings.HasPrefix(values[len(values)-1], v)
+	})
 }
 
 // findCustomers returns the keys that the policy or the application knows, and those whose lookup has failed.

@@ -81,11 +81,11 @@ func newEarlyRetryRig(t *testing.T, tier string, fast bool) *rig {
 	export := map[string]uint32{"exports": 1}
 	routes := []route.Rule{
 		{Pattern: "POST /plain"},
-		{Pattern: "POST /login", Cost: 1, CostHeader: costHeader},
-		{Pattern: "POST /report", Cost: 1, CostHeader: costHeader, Run: true},
+		{Pattern: "POST /login", Cost: 1, CostFrom: reportedIn(costHeader)},
+		{Pattern: "POST /report", Cost: 1, CostFrom: reportedIn(costHeader), Run: true},
 		{Pattern: "POST /run", Run: true},
 		{Pattern: "POST /export", Run: true, Meters: export},
-		{Pattern: "POST /both", Cost: 1, CostHeader: costHeader, Meters: export},
+		{Pattern: "POST /both", Cost: 1, CostFrom: reportedIn(costHeader), Meters: export},
 		{Pattern: "POST " + chatPath, Cost: 2, API: modelapi.OpenAI, Usage: "tokens"},
 		{Pattern: "POST /v1/models", API: modelapi.OpenAI},
 	}

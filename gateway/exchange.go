@@ -37,6 +37,8 @@ func (x *exchange) serve(identify func(*request) match) {
 	x.match = identify(&x.in)
 	x.readForm()
 	x.match = listLimits(&x.in, x.match)
+	x.readValues()
+	swapFormKey(&x.in, &x.match.caller) // before an inspector makes its own copy of the body
 	x.inspect()
 	if x.match.isServedHere() {
 		x.respond()
@@ -59,7 +61,7 @@ func (x *exchange) serve(identify func(*request) match) {
 // inspect lets the route's inspector read the request's body, which may take up to the sync ceiling.
 func (x *exchange) inspect() {
 	m := &x.match
-	if m.rejection != nil || m.exclusion != nil || m.preflight {
+	if !m.isAccepted() {
 		return
 	}
 	// The inspector is stored before it reads, so that end frees its memory even after a panic.
@@ -84,6 +86,7 @@ func abort() { panic(http.ErrAbortHandler) }
 func (x *exchange) end() {
 	p := recover()
 	x.out.ceiling.lift()
+	_ = x.in.body.Close()
 	if x.match.inspector != nil {
 		x.match.inspector.close()
 	}

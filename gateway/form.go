@@ -2,14 +2,12 @@ package gateway
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"net/http"
 	"time"
 
 	"github.com/overten/sluice/gateway/internal/override"
-	"github.com/overten/sluice/internal/web/httpbody"
 )
 
 // A form's field _method can make a POST a request for another route. The gateway looks for the field
@@ -43,24 +41,41 @@ func (x *exchange) readForm() {
 	if scanner == nil || !in.rules.routes.Diverts(r, override.Methods{Any: true}) {
 		return
 	}
+	if in.body != nil {
+		body, _ := in.body.load() // if it is evicted, the request is rejected
+		scanner.Scan([]byte(body.String()))
+		scanner.End()
+		x.applyMethods(scanner.Methods())
+		return
+	}
 	f := &form{ReadCloser: r.Body, scanner: scanner, left: r.ContentLength}
 	r.Body = f
 	// A body without a type is rarely a form, and its client may wait for the response before it sends more.
 	if r.Header.Get("Content-Type") != "" {
 		if err := f.readStart(&x.out.conn, in.rules.SyncCeiling); err != nil {
-			in.http = r.WithContext(context.WithoutCancel(r.Context())) // so that a slow client gets the error
-			httpbody.Abandon(&x.out.conn, r)
-			x.match.rejection = uploadRefusal(err)
+			x.match.rejection = in.abandonBody(&x.out.conn, err)
 			return
 		}
 		r.Header.Del("Expect") // the client has been told to continue
 	}
-	if in.formMethods = scanner.Methods(); !in.formMethods.IsEmpty() {
-		x.match = identify(in)
-	}
+	x.applyMethods(scanner.Methods())
 	if !f.ended && !in.formMethods.Any {
 		x.call.revision = &revision{exchange: x}
 		f.named, x.match.provisional = x.call.revision.revise, true
+	}
+}
+
+// applyMethods gives the request the rules of the methods that its form names.
+func (x *exchange) applyMethods(methods override.Methods) {
+	if x.in.formMethods = methods; !methods.IsEmpty() {
+		x.match = identify(&x.in)
+	}
+}
+
+// stopWatchingForm must be called before a form is buffered. readForm then scans all of it.
+func (x *exchange) stopWatchingForm() {
+	if f, ok := x.in.http.Body.(*form); ok {
+		f.named, x.call.revision, x.match.provisional = nil, nil, false
 	}
 }
 

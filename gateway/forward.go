@@ -144,6 +144,9 @@ func (f *forwarding) flushBrokenOff() {
 // websocket. It leaves the body alone. The proxy calls it once, within forward.
 func (f *forwarding) rewrite(pr *httputil.ProxyRequest) {
 	in, out := pr.In.Header, pr.Out.Header
+	if f.in.rules.UpstreamKey != "" {
+		swapPathKey(f.in, pr.Out.URL, &f.match.caller)
+	}
 	pr.SetURL(f.in.gateway.upstream)
 	pr.Out.URL.RawQuery = pr.In.URL.RawQuery // unchanged, also where package url would not parse it
 	if !strings.EqualFold(out.Get("Upgrade"), "websocket") {

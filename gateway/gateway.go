@@ -157,7 +157,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		g.refuseUnread(w, r, errHeadersTooLarge)
 	} else {
 		x := newExchange(g, w, r, &claim)
-		x.serve(identify)
+		x.serve(x.identify)
 		x.out.finish()
 	}
 	if !grpcreply.HasStatus(w.Header()) { // that has no body for a client to hold up

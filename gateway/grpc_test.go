@@ -227,7 +227,9 @@ func TestGRPCStatusesOnRealSockets(t *testing.T) {
 }
 
 func TestGRPCCostInATrailer(t *testing.T) {
-	s := setup{config: func(c *config.Config) { c.Routes = []route.Rule{{Pattern: "/", Cost: 20, CostHeader: "X-Cost"}} }}
+	s := setup{config: func(c *config.Config) {
+		c.Routes = []route.Rule{{Pattern: "/", Cost: 20, CostFrom: reportedIn("X-Cost")}}
+	}}
 	overH2CAndTLS(t, s, func(t *testing.T, r *grpcRig) {
 		for _, texts := range [][]string{{"a", "bye"}, {"bye"}} {
 			stream := r.stream(t.Context(), t, pro, texts...)

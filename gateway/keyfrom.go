@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"slices"
+	"strings"
 
 	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/gateway/internal/apikey"
@@ -12,24 +13,33 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// keyOf returns the API key of req.
-func (r *rules) keyOf(req *http.Request) keysource.Key {
-	return r.KeyFrom.Find(r.keyPlacesOf(req), r.KeyPrefixes)
+// sentPlaces returns the parts of the request that key_from can name.
+func (in *request) sentPlaces() keysource.Request {
+	return keysource.Request{Header: in.http.Header, RawQuery: in.http.URL.RawQuery, Path: in.pathKeys, Form: in.keyForm}
 }
 
-// keyPlacesOf returns the parts of req in which its key may be.
-func (r *rules) keyPlacesOf(req *http.Request) keysource.Request {
-	from := keysource.Request{Header: req.Header}
-	if len(r.KeyFrom) > 0 {
-		from.Trusted = r.trusts(req)
-		if !isPreflight(req) || !r.listsOrigin(req) { // such a preflight passes whatever its key is
-			from.RawQuery = req.URL.RawQuery
-		}
+// keyPlaces returns the parts of the request that its key is taken from.
+func (in *request) keyPlaces() keysource.Request {
+	r, req, from := in.rules, in.http, in.sentPlaces()
+	if len(r.KeyFrom) == 0 {
+		return from
 	}
+	if isPreflight(req) && r.listsOrigin(req) { // such a preflight passes whatever its key is
+		from = keysource.Request{Header: req.Header}
+	}
+	from.Trusted = r.trusts(req)
 	return from
 }
 
-// findHiddenKey is for a request in which keyOf has found no key. If one of its values is a customer's
+// intendedMethod returns the method of req, or the one that it asks about if it is a preflight.
+func intendedMethod(req *http.Request) string {
+	if isPreflight(req) {
+		return req.Header.Get("Access-Control-Request-Method")
+	}
+	return req.Method
+}
+
+// findHiddenKey is for a request in which findKey has found no key. If one of its values is a customer's
 // key, that becomes the request's key: see customersKey.
 //
 // It also keeps a request from passing as one without a key if the upstream might read a key from it.
@@ -38,10 +48,10 @@ func (r *rules) keyPlacesOf(req *http.Request) keysource.Request {
 // and the request must be rejected.
 func (in *request) findHiddenKey(public bool) (hidesKey bool) {
 	r := in.rules
-	if in.key.Text != "" || !r.hasCredentials(in.http) {
+	if in.key.Text != "" || !in.hasCredentials() {
 		return false
 	}
-	keys := r.KeyFrom.Candidates(r.keyPlacesOf(in.http), r.KeyPrefixes)
+	keys := r.KeyFrom.Candidates(in.keyPlaces(), r.KeyPrefixes)
 	if in.key.Text = in.customersKey(keys); in.key.Text != "" {
 		return false
 	}
@@ -52,22 +62,40 @@ func (in *request) findHiddenKey(public bool) (hidesKey bool) {
 	return len(keys) > 0
 }
 
-// secretsOf returns what req has in the places of key_from.
-func (r *rules) secretsOf(req *http.Request) []string {
-	return r.KeyFrom.Secrets(keysource.Request{Header: req.Header, RawQuery: req.URL.RawQuery})
+// secrets returns what the request has in the places of key_from.
+func (in *request) secrets() []string { return in.rules.KeyFrom.Secrets(in.sentPlaces()) }
+
+// hasCredentials reports whether the request has anything that may be meant as a key.
+func (in *request) hasCredentials() bool {
+	return len(contract.Credentials(in.http.Header)) > 0 || len(in.secrets()) > 0 || in.hasTrustedHeader()
 }
 
-// revealsKey reports whether the ID that the client has chosen for req contains a key. IDs are logged.
-func (r *rules) revealsKey(id string, req *http.Request, key keysource.Key) bool {
+// lacksKey reports whether every place in key_from is empty.
+func (in *request) lacksKey() bool {
+	return len(in.rules.KeyFrom.OrDefault().Secrets(in.sentPlaces())) == 0 && !(in.hasTrustedHeader() && in.rules.trusts(in.http))
+}
+
+// hasTrustedHeader reports whether the request has a trusted header of key_from, whoever has sent it.
+func (in *request) hasTrustedHeader() bool {
+	return slices.ContainsFunc(in.rules.KeyFrom, func(s keysource.Source) bool {
+		return s.Kind == keysource.TrustedHeader && in.http.Header.Get(s.Name) != ""
+	})
+}
+
+// revealsKey reports whether an ID for the request contains a key. IDs are logged.
+func (in *request) revealsKey(id string) bool {
+	r := in.rules
 	tells := func(secret string) bool { return contract.TellsKey(id, secret) }
 	reveals := func(k keysource.Key) bool { return !k.IsID && apikey.Reveals(id, k.Text) || tells(k.Text) }
-	if r.keys.InID(id) || slices.ContainsFunc(r.secretsOf(req), tells) {
+	switch {
+	case r.keys.InID(id) || slices.ContainsFunc(in.secrets(), tells):
+		return true
+	case in.key.Text != "":
+		return reveals(in.key)
+	case r.KeyFrom.Has(keysource.Path) && slices.ContainsFunc(strings.Split(in.http.URL.Path, "/"), tells): // a mistyped path has its key too
 		return true
 	}
-	if key.Text != "" {
-		return reveals(key)
-	}
-	return tells(r.addressKeyOf(req)) || slices.ContainsFunc(r.KeyFrom.Candidates(r.keyPlacesOf(req), r.KeyPrefixes), reveals)
+	return tells(in.addressKey()) || slices.ContainsFunc(r.KeyFrom.Candidates(in.keyPlaces(), r.KeyPrefixes), reveals)
 }
 
 // restoreKeyHeaders gives the upstream the key that was counted, even if the header Connection names its

@@ -37,7 +37,7 @@ func TestLimitingOffRemovesOnlyLimits(t *testing.T) {
 				c.LimitingOff, c.UpstreamKey, c.CORS.Origins = true, upstreamKey, []string{"*"}
 				c.Routes = append(c.Routes,
 					route.Rule{Pattern: "/team", Tiers: []string{"team"}},
-					route.Rule{Pattern: "/priced", Cost: 5000, CostHeader: "X-Cost"})
+					route.Rule{Pattern: "/priced", Cost: 5000, CostFrom: reportedIn("X-Cost")})
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) {
 				body, _ := io.ReadAll(r.Body)

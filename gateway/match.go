@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/client/admit/grpcreply"
 	"github.com/overten/sluice/gateway/route"
@@ -39,7 +40,7 @@ func identify(in *request) match {
 		m.rule, rule = in.rules.preflightRoute(in.http), &route.Rule{Public: true}
 	}
 	m.caller.findMaxBody(in.rules)
-	m.rejection = m.caller.rejection(in.http, rule, plain)
+	m.rejection = m.caller.rejection(in, rule, plain && (m.rule.Respond != nil || canSwapPathKey(in)))
 	if m.api = foreignAPIOf(&m); m.api != nil {
 		in.grpc = grpcreply.None // its errors have the API's format, whatever the client asks for
 	}
@@ -48,12 +49,26 @@ func identify(in *request) match {
 
 // listLimits returns m with the limits of its request, or with the reason why they can't be known.
 func listLimits(in *request, m match) match {
-	if m.rejection == nil && !m.preflight {
-		m.limits, m.rejection = m.rule.Limits(in.http, &m.caller.Caller, in.rules.routeSettings())
-		m.caller.judgedByAddress = m.rejection == route.AddressBlocked
-		m.exclusion = m.findExclusion(func(meter string) bool { return alwaysUses(in, m.rule, meter) })
+	if m.rejection != nil || m.preflight {
+		return m
 	}
+	body, ok := in.body.load()
+	if !ok {
+		m.rejection = uploadRefusal(errBodyEvicted)
+		return m
+	}
+	m.limits, m.rejection = m.rule.Limits(in.http, body, &m.caller.Caller, in.rules.routeSettings())
+	m.caller.judgedByAddress = m.rejection == route.AddressBlocked
+	if m.rejection == route.TooExpensive {
+		m.reading.denial = &client.Decision{Reason: client.CostExceedsLimit}
+	}
+	m.exclusion = m.findExclusion(func(meter string) bool { return alwaysUses(in, m.rule, meter) })
 	return m
+}
+
+// isAccepted reports whether the request is served if its limits allow it, as far as is known yet.
+func (m *match) isAccepted() bool {
+	return m.rejection == nil && m.exclusion == nil && m.reading.denial == nil && !m.preflight
 }
 
 // isServedHere reports whether the request gets the response in its route's Respond.

@@ -76,12 +76,8 @@ func newModelCall(in *request, m *match) *modelCall {
 		Unlimited: m.unlimited(in.rules), UploadTimeout: in.rules.SyncCeiling,
 	}
 	caller := tokens.Caller{
-		Key: c.Key, MemoryOwner: c.Key, Tiers: c.Tiers(), TierOwner: c.tierOwner(),
+		Key: c.Key, MemoryOwner: c.memoryOwner(in), Tiers: c.Tiers(), TierOwner: c.tierOwner(),
 		MaxBody: c.maxBody(), RequestID: in.id, Redact: in.redact,
-	}
-	if c.TierName == "" || c.IsUnverified() {
-		// Neither the policy nor the application knows the key, and a client can invent any number of those.
-		caller.MemoryOwner = in.addressKey()
 	}
 	return &modelCall{in, m, in.gateway.inspectors.accountant.NewCall(settings, caller)}
 }
@@ -125,7 +121,9 @@ func (m *modelCall) checkKey() *client.Decision {
 
 func (m *modelCall) reserve(req admit.Request) admit.Request {
 	m.call.Reserve(&req)
-	req.Cost = m.match.rule.Price(req.Tokens != nil).Cost // a free model reserves no tokens
+	if m.match.rule.MetersOnly {
+		req.Cost = m.match.rule.Price(req.Tokens != nil).Cost // a free model reserves no tokens
+	}
 	return req
 }
 

@@ -27,12 +27,29 @@ func (q *inquiry) askForStatus(req *admit.Request) admit.Verdict {
 	if err != nil && !errors.Is(err, client.ErrUndecided) && !q.in.rules.LimitingOff {
 		return admit.Verdict{Err: err} // the nodes reject the call itself, so nobody has checked the key
 	}
-	switch d.Reason {
-	case client.KeyUnknown, client.KeyRevoked, client.KeySuspended, client.LookupPending:
+	if rejectsKey(d.Reason) {
 		return admit.Local(req, d)
 	}
 	q.applyNodesMaxBody(&d)
 	return admit.Local(req, client.Decision{Allowed: true})
+}
+
+// rejectsKey reports whether the nodes deny a request for its key, and not for a limit.
+func rejectsKey(reason client.Reason) bool {
+	return reason == client.KeyUnknown || reason == client.KeyRevoked || reason == client.KeySuspended || reason == client.LookupPending
+}
+
+// keyDenial returns the nodes' decision if they reject a key that the gateway can't judge itself, and
+// otherwise nil. It takes nothing from a limit.
+func keyDenial(in *request, c *caller) *client.Decision {
+	if !c.standIn || c.Anonymous {
+		return nil
+	}
+	d, err := in.gateway.limiter.Check(failopen.WithRejected(in.http.Context()), peekAt(c.Own()))
+	if err != nil || !rejectsKey(d.Reason) {
+		return nil
+	}
+	return &d
 }
 
 // nodesCannotCount reports whether the caller is an address that the nodes are unable to count, and warns

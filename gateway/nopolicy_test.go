@@ -86,7 +86,7 @@ func TestTheTierProCanBeRenamed(t *testing.T) {
 func TestMaxBodyComesFromTheNodes(t *testing.T) {
 	text := "tiers: {free: {windows: [{limit: 10}], meters: {tokens: [{limit: 1000000000}]}}, " +
 		"small: {windows: [{limit: 50}], max_body: 1KiB, meters: {tokens: [{limit: 1000}]}}}\ndefault_tier: free\nkeys:\n" + listed(pro, "small")
-	routes := []route.Rule{{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"}, {Pattern: "/report", Cost: 5, CostHeader: "X-Cost"}}
+	routes := []route.Rule{{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"}, {Pattern: "/report", Cost: 5, CostFrom: reportedIn("X-Cost")}}
 	chunked := func(size int) io.Reader {
 		return io.MultiReader(strings.NewReader(chat + strings.Repeat(" ", size-len(chat))))
 	}

@@ -200,7 +200,7 @@ func TestARequestThatNeverReachesTheUpstreamCostsNothing(t *testing.T) {
 			runInBubble(t, path+" "+when, func(t *testing.T) {
 				ctx, leave := context.WithCancel(t.Context())
 				s := setup{config: func(c *config.Config) {
-					c.Routes = append(c.Routes, route.Rule{Pattern: "/job", Cost: 5, CostHeader: "X-Cost", Meters: map[string]uint32{"tokens": 50}})
+					c.Routes = append(c.Routes, route.Rule{Pattern: "/job", Cost: 5, CostFrom: reportedIn("X-Cost"), Meters: map[string]uint32{"tokens": 50}})
 					addUsageRoute(c)
 				}}
 				if when == "after its admission" {

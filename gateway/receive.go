@@ -25,7 +25,7 @@ func (f *forwarding) receive(res *http.Response) error {
 	}
 	f.in.gateway.metrics.Answered(time.Since(f.begun))
 	f.progress()
-	f.bill.readCost(res.Header, f.match.rule.CostHeader)
+	f.bill.readAmounts(res.Header, f.match.rule)
 	f.hideAccount(res.Header)
 	if !f.replacesErrors() {
 		f.out.useUpstreamID(res.Header.Get(contract.HeaderRequestID))
@@ -84,9 +84,9 @@ func (f *forwarding) noteMissingGRPCStatus(res *http.Response) {
 	}
 }
 
-// filterTrailer reads the cost in the upstream's trailer, and removes what is not for the client.
+// filterTrailer reads the amounts in the upstream's trailer, and removes what is not for the client.
 func (f *forwarding) filterTrailer(trailer http.Header) {
-	f.bill.readCost(trailer, f.match.rule.CostHeader)
+	f.bill.readAmounts(trailer, f.match.rule)
 	f.noteGRPCStatus(trailer)
 	f.out.conn.removeOwnHeaders(trailer)
 	f.hideAccount(trailer)
@@ -183,12 +183,12 @@ func (d *download) Read(b []byte) (int, error) {
 // restarts the ceiling, so that a response may take any time as long as it isn't silent.
 //
 // It settles the lease as soon as an inspector knows the final usage, because clients may not wait for
-// the end of the body. That may wait for the limiter. With a CostHeader, a trailer may still follow.
+// the end of the body. That may wait for the limiter. If the upstream reports an amount, a trailer may still follow.
 func (f *forwarding) progress() {
 	if f.match.api != nil {
 		f.out.ceiling.restart(f.in.rules.SyncCeiling)
 	}
-	if f.match.inspector != nil && f.bill.ticket.Lease() != nil && f.match.rule.CostHeader == "" && f.match.inspector.complete() {
+	if f.match.inspector != nil && f.bill.ticket.Lease() != nil && !f.match.rule.ReadsResponse() && f.match.inspector.complete() {
 		f.settle()
 	}
 }

@@ -50,7 +50,7 @@ func (out *responder) noteDecision() {
 	in, m, conn := out.in, out.match, &out.conn
 	out.decided = time.Now()
 	conn.public, conn.keyHeaders = m.rule.Public || m.preflight, in.rules.keyHeaders
-	conn.keyed = in.key.Text != "" || in.rules.hasCredentials(in.http)
+	conn.keyed = in.key.Text != "" || in.hasCredentials()
 }
 
 // useUpstreamID gives the client the upstream's request ID, if that has sent one of its own. Customers

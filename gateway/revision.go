@@ -63,7 +63,7 @@ func (r *revision) revise(methods override.Methods) error {
 	}
 	in.formMethods = methods
 	m := listLimits(&in, identify(&in))
-	if m.rule.Usage != "" { // tokens are estimated from the whole body
+	if m.rule.Usage != "" || m.rule.ReadsBody() && !m.unlimited(in.rules) { // these need the whole body
 		return errLateMethod
 	}
 	m.provisional = true

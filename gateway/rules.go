@@ -39,8 +39,8 @@ func newRules(cfg config.Config, old *rules) (*rules, error) {
 		cfg.Policy = cfg.Policy.KeepingTiersOf(old.Policy)
 	}
 	r := &rules{Config: cfg, keys: apikey.NewForm(cfg.KeyPrefixes), prices: tokens.NewPriceList(cfg.Models)}
-	r.routes, _ = route.NewTable(cfg.Routes) // validate found no problems
-	r.anonymous, _ = cfg.AnonymousTier()     // validate found it
+	r.routes, _ = cfg.Table()            // validate found no problems
+	r.anonymous, _ = cfg.AnonymousTier() // validate found it
 	var err error
 	if r.addresses, err = old.addresses.withTier(r.anonymous.Local); err != nil {
 		return nil, err

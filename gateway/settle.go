@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -56,21 +57,32 @@ func (b *bill) upstreamsLease() string {
 	return b.ticket.Lease().ID()
 }
 
-// readCost notes the last value of the header name in h, the upstream's header or trailer,
-// as the request's real cost, rounded up. It warns of a value that is no number from 0 to admit.MaxCost.
-func (b *bill) readCost(h http.Header, name string) {
+// readAmounts notes the real amounts that h, the upstream's header or trailer, reports for a request on this route.
+func (b *bill) readAmounts(h http.Header, rule *route.Rule) {
+	if units, ok := b.reported(h, rule.CostFrom.Header); ok {
+		b.ticket.SetCost(units)
+	}
+	for meter, from := range rule.MetersFrom {
+		if units, ok := b.reported(h, from.Header); ok {
+			b.ticket.SetMeter(meter, units)
+		}
+	}
+}
+
+// reported returns the last value of a header, rounded up. It warns of a value that is no number from 0 to admit.MaxCost.
+func (b *bill) reported(h http.Header, name string) (units uint32, ok bool) {
 	values := h.Values(name)
 	if len(values) == 0 { // also of a trailer that is announced and has not come yet
-		return
+		return 0, false
 	}
 	value := strings.TrimSpace(values[len(values)-1])
-	units, ok := contract.ParseUnits(value)
-	if !ok || units > admit.MaxCost {
+	if units, ok = contract.ParseUnits(value); !ok || units > admit.MaxCost {
+		value = b.in.redact(value)
 		b.in.gateway.warn("the upstream reported a cost that is not a number from 0 to 1000000000, so the reserved cost stays counted",
-			"request_id", b.in.id, "header", name, "value", b.in.redact(value[:min(len(value), 40)]))
-		return
+			"request_id", b.in.id, "header", name, "value", value[:min(len(value), 40)])
+		return 0, false
 	}
-	b.ticket.SetCost(units)
+	return units, true
 }
 
 // settle settles what the request has used, and gives up its leases. Call it once, when the cost

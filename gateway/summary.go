@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/gateway/metrics"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -59,13 +60,21 @@ func (s *summary) codeLabel() string {
 	return string(s.out.errorCode)
 }
 
+// loggedPath returns the route's pattern if paths have keys, because a mistyped one may have a key anywhere.
+func (s *summary) loggedPath() string {
+	if s.in.rules.KeyFrom.Has(keysource.Path) {
+		return s.match.rule.Pattern
+	}
+	return s.in.redact(s.in.http.URL.Path)
+}
+
 // debugAttrs describes the request without API keys.
 func (s *summary) debugAttrs() []slog.Attr {
 	in := s.in
 	attrs := []slog.Attr{
 		slog.String("request_id", in.id),
 		slog.String("method", in.redact(in.http.Method)),
-		slog.String("path", in.redact(in.http.URL.Path)),
+		slog.String("path", s.loggedPath()),
 		slog.Int("status", s.out.status),
 		slog.Int("upstream_status", s.delivery.upstreamStatus),
 		slog.Duration("took", time.Since(in.begun)),

@@ -71,7 +71,7 @@ func TestOnlyARequestThatNeverReachedTheAPIIsReturned(t *testing.T) {
 			s.config = func(c *config.Config) {
 				change(c)
 				c.Routes = []route.Rule{
-					{Pattern: "/report", Cost: 4, CostHeader: "X-Cost", Meters: map[string]uint32{"tokens": 30}},
+					{Pattern: "/report", Cost: 4, CostFrom: reportedIn("X-Cost"), Meters: map[string]uint32{"tokens": 30}},
 					{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"},
 				}
 			}

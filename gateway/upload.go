@@ -38,7 +38,10 @@ func newUpload(f *forwarding, cancel context.CancelCauseFunc) *upload {
 	if f.match.inspector != nil { // it has read the beginning of the body
 		body = f.match.inspector.rewind(body)
 	}
-	return &upload{ReadCloser: f.in.limitBody(body, f.match.caller.maxBody()), call: f, cancel: cancel}
+	if f.in.body == nil { // a buffered body has been measured, and may have grown by the upstream's key
+		body = f.in.limitBody(body, f.match.caller.maxBody())
+	}
+	return &upload{ReadCloser: body, call: f, cancel: cancel}
 }
 
 // Read reads the client's body for the transport, which may call it while the response is being sent. At the end of the body
@@ -127,6 +130,9 @@ func (u *upload) stop(client *http.ResponseController) {
 func uploadRefusal(err error) *contract.Error {
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return &contract.Error{Code: contract.PayloadTooLarge}
+	}
+	if errors.Is(err, errBodyEvicted) {
+		return &contract.Error{Code: contract.ServiceUnavailable}
 	}
 	if errors.Is(err, errLateMethod) {
 		return &contract.Error{Code: contract.InvalidRequest, Message: "Please send the field _method at the start of the form."}

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"time"
 
@@ -74,14 +73,6 @@ func (r *rules) countWrongKey(ctx context.Context, nodes Limiter, address string
 		}
 	}
 	return r.addresses.using(tier).check(address, time.Now()) // with the address's other requests, as on the nodes
-}
-
-// hasCredentials reports whether req has anything in the place of a key.
-func (r *rules) hasCredentials(req *http.Request) bool {
-	hasID := func(s keysource.Source) bool {
-		return s.Kind == keysource.TrustedHeader && req.Header.Get(s.Name) != ""
-	}
-	return len(contract.Credentials(req.Header)) > 0 || len(r.secretsOf(req)) > 0 || slices.ContainsFunc(r.KeyFrom, hasID)
 }
 
 // awaitsChallenge reports whether the request may be the first half of basic authentication, in which

@@ -131,10 +131,8 @@ func (r *Request) estimates(i int) (names []string) {
 	if !r.hasRequestMeters(i) {
 		return names
 	}
-	if r.EstimatedMeters {
-		for name := range r.Meters.All() {
-			names = append(names, name)
-		}
+	for name := range r.EstimatedMeters.All() {
+		names = append(names, name)
 	}
 	for _, t := range r.Reservations() {
 		names = append(names, t.Meter)

@@ -61,8 +61,9 @@ type Request struct {
 	RunID   string        // a name for the run that the client may have chosen; "": a new one
 	TTL     time.Duration // of its leases; 0: the client's default
 
-	// These say that Cost or Meters are estimates, and not a fixed price. Tokens always are.
-	EstimatedCost, EstimatedMeters bool
+	// These say whether Cost is an estimate and not a fixed price, and which of Meters are. Tokens always are.
+	EstimatedCost   bool
+	EstimatedMeters client.Meters
 }
 
 // NeedsLease reports whether the request holds anything while it is served.

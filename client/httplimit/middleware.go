@@ -126,7 +126,9 @@ func (m *middleware) classify(r *http.Request, key, tier string) request {
 	req.Reserve = m.Reserve != nil && m.Reserve(r)
 	// A request that reserves meters and keeps the default cost of 1 reserves only those.
 	req.EstimatedCost = req.Reserve && (m.Cost != nil || req.Meters == client.Meters{})
-	req.EstimatedMeters = req.Reserve
+	if req.Reserve {
+		req.EstimatedMeters = req.Meters
+	}
 	if m.Also != nil {
 		req.Also = cloneChecks(m.Also(r))
 	}

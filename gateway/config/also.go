@@ -60,15 +60,15 @@ func (d alsoDecoder) part(f field) route.Part {
 	if kind := route.PartKind(f.Value.Value); slices.Contains([]route.PartKind{route.ByCustomer, route.ByKey, route.ByAddress, route.ByRoute}, kind) {
 		return route.Part{Kind: kind}
 	}
-	const forms = "must be customer, key, address, route, {header: NAME}, {query: NAME} or {path: NAME}"
+	const forms = "must be customer, key, address, route, {header: NAME}, {query: NAME}, {path: NAME} or {body: NAME}"
 	if f.Value.Kind != yaml.MappingNode {
 		d.Report(f, forms)
 		return route.Part{}
 	}
 	before := d.Count()
-	m, _ := d.Mapping(f, "header", "query", "path", "normalize")
+	m, _ := d.Mapping(f, "header", "query", "path", "body", "normalize")
 	p, places := route.Part{Normalize: d.Bool(m.Get("normalize"))}, 0
-	for _, kind := range []route.PartKind{route.ByHeader, route.ByQuery, route.ByPath} {
+	for _, kind := range []route.PartKind{route.ByHeader, route.ByQuery, route.ByPath, route.ByBody} {
 		if d.text(m.Get(string(kind)), &p.Name) {
 			p.Kind = kind
 			places++
@@ -82,6 +82,8 @@ func (d alsoDecoder) part(f field) route.Part {
 		d.Report(f, "must be the name of a header, such as X-User")
 	case p.Kind == route.ByQuery && !httpvalue.IsName(p.Name):
 		d.Report(f, "must be the name of a query parameter, such as email")
+	case p.Kind == route.ByBody && !httpvalue.IsName(p.Name):
+		d.Report(f, "must be the name of a top-level field, such as email")
 	case p.Kind == route.ByPath:
 		p.Variable = d.variable(f, p.Name)
 	}

@@ -28,11 +28,10 @@ type heritableField struct {
 var heritableFields = []heritableField{
 	{"tiers", needsKey, func(to, from *route.Rule) bool { return copyList(&to.Tiers, from.Tiers) }},
 	{"meters", isCounted, func(to, from *route.Rule) bool {
-		to.Meters = from.Meters
+		to.Meters, to.MetersFrom = from.Meters, from.MetersFrom
 		return len(to.Meters) > 0
 	}},
 	{"cost", isCounted, copyCost},
-	{"cost_header", isCounted, func(to, from *route.Rule) bool { return copyValue(&to.CostHeader, from.CostHeader) }},
 	{"run", canRun, func(to, from *route.Rule) bool { return copyValue(&to.Run, from.Run) }},
 	{"also", isCounted, copyAlso},
 	{"api", isAnyRoute, func(to, from *route.Rule) bool { return copyValue(&to.API, from.API) }},
@@ -64,8 +63,8 @@ func copyList[T any](to *[]T, list []T) bool {
 
 // copyCost leaves the cost at 1 if it would be 0 on a route without meters, where nothing would count.
 func copyCost(to, from *route.Rule) bool {
-	to.Cost, to.MetersOnly = from.Cost, from.MetersOnly && len(to.MeterNames()) > 0
-	return to.Cost > 1 || to.MetersOnly
+	to.Cost, to.CostFrom, to.MetersOnly = from.Cost, from.CostFrom, from.MetersOnly && len(to.MeterNames()) > 0
+	return to.Cost > 1 || to.MetersOnly || !to.CostFrom.IsFixed()
 }
 
 // copyAlso gives the entries the inheriting route's pattern, so that "by: [route]" counts that route

@@ -8,6 +8,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/overten/sluice/client/admit/keysource"
+	"github.com/overten/sluice/gateway/route"
+	"github.com/overten/sluice/gateway/route/pathmatch"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter/contract"
@@ -71,7 +73,7 @@ func (d *decoder) keyFrom(f field) (sources keysource.List) {
 }
 
 func (d *decoder) keySource(f field) keysource.Source {
-	const forms = "bearer, basic, {basic: password}, {scheme: NAME}, {header: NAME}, {query: NAME} or {trusted_header: NAME}"
+	const forms = "bearer, basic, {basic: password}, {scheme: NAME}, {header: NAME}, {query: NAME}, {path: NAME}, {body: NAME} or {trusted_header: NAME}"
 	switch {
 	case f.Value.Value == "bearer":
 		return keysource.Bearer()
@@ -81,7 +83,7 @@ func (d *decoder) keySource(f field) keysource.Source {
 		d.Report(f, "must be %s", forms)
 		return keysource.Source{}
 	}
-	m, _ := d.Mapping(f, "basic", "scheme", "header", "query", "trusted_header")
+	m, _ := d.Mapping(f, "basic", "scheme", "header", "query", "path", "body", "trusted_header")
 	if len(f.Value.Content) != 2 {
 		d.Report(f, "must have exactly one field: give each place its own entry, as in [{header: X-Auth-Token}, {query: api_key}]")
 	}
@@ -95,6 +97,10 @@ func (d *decoder) keySource(f field) keysource.Source {
 		s.Kind = keysource.Header
 	case d.text(m.Get("query"), &s.Name):
 		s.Kind = keysource.Query
+	case d.text(m.Get("path"), &s.Name):
+		s.Kind = keysource.Path
+	case d.text(m.Get("body"), &s.Name):
+		s.Kind = keysource.Form
 	case d.text(m.Get("trusted_header"), &s.Name):
 		s.Kind = keysource.TrustedHeader
 	}
@@ -112,6 +118,8 @@ func (c validator) keyFromProblems() (found []problem) {
 		switch err := s.Check(); {
 		case err != nil:
 			report(err.Error())
+		case s.Kind == keysource.Path:
+			found = append(found, c.pathKeyProblems(yamlfile.Index("key_from", i), s.Name)...)
 		case s.Kind == keysource.TrustedHeader && len(c.TrustedProxies) == 0:
 			report("a trusted_header counts only from a trusted proxy: add the proxy's address to trusted_proxies")
 		case s.Kind == keysource.TrustedHeader && slices.ContainsFunc(c.KeyFrom, isOpenToo):
@@ -129,9 +137,33 @@ func (c validator) keyFromProblems() (found []problem) {
 	return found
 }
 
-// isUnusualSource reports whether s is none of the two that the gateway has without key_from.
+// pathKeyProblems returns the problems of the entry at of key_from, which names a path variable. They
+// don't repeat the name unless a pattern has it, because it may be a key by mistake.
+func (c validator) pathKeyProblems(at, name string) (found []problem) {
+	isUsed := false
+	for i, r := range c.Routes {
+		for _, v := range pathmatch.Variables(r.Pattern) {
+			if isUsed = isUsed || v.Name == name; v.Name == name && !v.IsSegment() {
+				found = append(found, problem{Field: yamlfile.Index("routes", i) + ".pattern", Text: fmt.Sprintf(
+					"key_from reads the API key from this variable, and a key is one segment: write {%s}/ instead of {%[1]s...}", name)})
+			}
+		}
+	}
+	if !isUsed {
+		found = append(found, problem{Field: at, Text: `no route's pattern has this variable: add a route that has it, such as "/v1/{key}/" for {path: key}`})
+	}
+	return found
+}
+
+// Table returns the table of c.Routes, and the problems of their patterns.
+func (c *Config) Table() (*route.Table, []route.Problem) {
+	return route.NewTable(c.Routes, c.KeyFrom.Names(keysource.Path)...)
+}
+
+// isUnusualSource reports whether the upstream's key can't take the place of a key from s.
 func isUnusualSource(s keysource.Source) bool {
-	return s != keysource.Bearer() && (s.Kind != keysource.Header || !httptext.SameName(s.Name, "X-Api-Key"))
+	return s != keysource.Bearer() && s.Kind != keysource.Path && s.Kind != keysource.Form &&
+		(s.Kind != keysource.Header || !httptext.SameName(s.Name, "X-Api-Key"))
 }
 
 // clientsSendKeys reports whether a key can come from anyone but a trusted proxy.

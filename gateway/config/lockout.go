@@ -15,13 +15,14 @@ func (d *decoder) lockout(f field) (l admit.Lockout) {
 	if !d.Is(f, yaml.MappingNode, form) {
 		return l
 	}
-	meters := d.meters(f)
-	for name, units := range meters {
-		l = admit.Lockout{Meter: name, Units: units}
-	}
-	if len(meters) != 1 || l.Meter == "" {
+	names := namesIn(f)
+	m, _ := d.Mapping(f, names...)
+	if len(names) != 1 || names[0] == "" {
 		d.Report(f, "must be %s", form)
+		return l
 	}
+	l.Meter = names[0]
+	d.number(m.Get(l.Meter), admit.MaxCost, &l.Units)
 	return l
 }
 

@@ -8,31 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
-
 	"github.com/overten/sluice/gateway/internal/override"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
-
-// meters returns the units, by the meter's name, in a mapping such as {search: 1}. It returns nil if f is absent or no
-// mapping. Wrong values are reported as problems of d, and are 0 in the result. The names are not checked.
-func (d *decoder) meters(f field) map[string]uint32 {
-	if !d.Is(f, yaml.MappingNode, "a mapping such as {search: 1}") {
-		return nil
-	}
-	names := namesIn(f)
-	m, _ := d.Mapping(f, names...)
-	all := make(map[string]uint32)
-	for _, name := range names {
-		var units uint32
-		d.number(m.Get(name), int64(limiter.MaxCost), &units)
-		all[name] = units
-	}
-	return all
-}
 
 // namesIn returns the names of the fields of the mapping f.
 func namesIn(f field) (names []string) {
@@ -84,7 +65,7 @@ var modelPaths = []string{"/v1/chat/completions", "/v1/completions", "/v1/respon
 // usageMistakes returns one mistake, which lists the paths, if a POST to some of modelPaths counts tokens, and a tier that
 // limits those tokens may use others that count none. Otherwise it returns nil. c must be valid.
 func (c advisor) usageMistakes() []Mistake {
-	table, _ := route.NewTable(c.Routes)
+	table, _ := c.Table()
 	routeOf := func(path string) *route.Rule {
 		rule, _ := table.Match(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}}, override.Methods{})
 		return rule

@@ -9,7 +9,6 @@ import (
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/gateway/route/pathmatch"
 	"github.com/overten/sluice/internal/configfile/yamlfile"
-	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -45,7 +44,10 @@ type writtenRoute struct {
 	fields yamlfile.Mapping
 }
 
-func (w *writtenRoute) names(field string) bool { return w.fields.Get(field).Given() }
+// names reports whether the route has a field, or its shorthand.
+func (w *writtenRoute) names(field string) bool {
+	return w.fields.Get(field).Given() || field == "cost" && w.names("cost_header")
+}
 
 // route returns the route that the mapping f describes. It reports wrong fields, and a missing pattern, as problems of d; the
 // route must not be used then. It checks neither the pattern's syntax nor whether the fields fit together.
@@ -58,19 +60,14 @@ func (d routeDecoder) route(f field) writtenRoute {
 	}
 	d.text(m.Get("pattern"), &r.Pattern)
 	r.Run, r.Public, r.Unlimited = d.Bool(m.Get("run")), d.Bool(m.Get("public")), d.Bool(m.Get("unlimited"))
-	r.Meters = d.meters(m.Get("meters"))
+	d.meters(m.Get("meters"), &r)
 	r.Also = alsoDecoder{d.decoder, r.Pattern}.entries(m.Get("also"))
 	r.API = modelapi.API(d.nameOrNone(m.Get("api")))
 	r.Usage, r.PlainUsage = d.nameOrNone(m.Get("usage")), d.nameOrNone(m.Get("plain_usage"))
 	d.number(m.Get("max_answer_reservation"), int64(limiter.MaxCost), &r.MaxAnswerReservation)
 	r.Respond = responseDecoder(d).respond(m)
 	r.Errors, r.Host = d.errors(m.Get("errors")), d.host(m.Get("host"))
-	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" {
-		r.MetersOnly = r.Respond == nil
-	} else {
-		d.number(cost, int64(limiter.MaxCost), &r.Cost)
-	}
-	r.CostHeader = d.nameOrNone(m.Get("cost_header"))
+	d.cost(m, &r)
 	r.Tiers = d.routeTiers(m.Get("tiers"))
 	return writtenRoute{r, m}
 }
@@ -121,10 +118,7 @@ func (c validator) routeProblems() []problem {
 			report(at+".max_answer_reservation", "has no effect without usage, because it caps the tokens that usage reserves: "+
 				"add usage to this route, or remove this field")
 		}
-		if r.CostHeader != "" && !httptext.IsToken(r.CostHeader) {
-			report(at+".cost_header", "must be the name of a header, such as X-Request-Cost")
-		}
-		if r.Unlimited && (r.Cost > 0 || r.CostHeader != "") {
+		if r.Unlimited && (r.Cost > 0 || !r.CostFrom.IsFixed()) {
 			report(at+".unlimited", "an unlimited route is not counted, so it cannot have cost or cost_header")
 		}
 		switch {
@@ -138,7 +132,7 @@ func (c validator) routeProblems() []problem {
 		}
 		found = append(found, c.tierProblems(at+".tiers", "route", r.Tiers)...)
 	}
-	_, bad := route.NewTable(c.Routes)
+	_, bad := c.Table()
 	return append(c.explainInherited(found), within("routes", bad)...)
 }
 

@@ -29,7 +29,7 @@ type Also struct {
 // A Part is something about a request by which an Also tells its counts apart.
 type Part struct {
 	Kind PartKind
-	Name string // of the header, the query parameter or the path variable
+	Name string // of the header, the query parameter, the path variable or the field
 	// Normalize makes values the same that differ only in case, in the leading zeros of a number, or in
 	// the format suffix of a path variable.
 	Normalize bool
@@ -39,7 +39,7 @@ type Part struct {
 // A PartKind is the word by which the file names a Part.
 type PartKind string
 
-// The kinds of parts. The last three have a Name.
+// The kinds of parts. The last four have a Name, and are places of package httpvalue.
 const (
 	ByCustomer PartKind = "customer" // the organization if there is one, otherwise as ByKey
 	ByKey      PartKind = "key"      // the API key, or the address of a request without one
@@ -48,6 +48,7 @@ const (
 	ByHeader   PartKind = "header"
 	ByQuery    PartKind = "query"
 	ByPath     PartKind = "path"
+	ByBody     PartKind = "body"
 )
 
 // String returns the part as the file has it.

@@ -5,7 +5,8 @@
 // all get the same results from it.
 //
 //	rule.go       [Rule] has the fields of a route.
-//	table.go      [Table] has all routes.
+//	amount.go     [Measure] makes a cost depend on the request or its response.
+//	table.go      [Table] has all routes, and pathkey.go finds API keys in their variables.
 //	match.go      [Table.Match] finds the rule for a request.
 //	strictest.go  combines the rules of a request that an upstream may take for several routes.
 //	caller.go     [Caller] is whom a request counts for, with its plan.

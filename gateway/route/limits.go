@@ -7,8 +7,10 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/internal/web/httpvalue"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -29,12 +31,14 @@ type Price struct {
 	Meters    map[string]uint32
 	Run       bool // it holds a slot while it is served
 	Estimated bool // Cost is only reserved, and the upstream reports the real cost
+	// EstimatedMeters are those of Meters of which the same is true. Only [Rule.Limits] sets them.
+	EstimatedMeters map[string]uint32
 }
 
-// Price returns the price of a request on a route that is counted. hasTokens says that the request
+// Price returns the lowest price of a request on a route that is counted. hasTokens says that the request
 // reserves tokens too. A request that takes from no meter costs at least one unit, or nothing would limit it.
 func (r *Rule) Price(hasTokens bool) Price {
-	price := Price{Cost: max(r.Cost, 1), Meters: r.Meters, Run: r.Run, Estimated: r.CostHeader != ""}
+	price := Price{Cost: max(r.Cost, 1), Meters: r.Meters, Run: r.Run, Estimated: r.CostFrom.Header != ""}
 	if r.MetersOnly && (len(r.Meters) > 0 || hasTokens) {
 		price.Cost = 0
 	}
@@ -74,18 +78,22 @@ var Ambiguous = &contract.Error{
 }
 
 // Limits returns the limits of the caller's request on this route, or an error for the client. A
-// request that isn't counted has no items, but its address may still be blocked.
-func (r *Rule) Limits(req *http.Request, c *Caller, s Settings) (Limits, *contract.Error) {
+// request that isn't counted has no items, but its address may still be blocked. body is empty unless
+// the request has one and [Rule.ReadsBody].
+func (r *Rule) Limits(req *http.Request, body httpvalue.Body, c *Caller, s Settings) (Limits, *contract.Error) {
 	limits := Limits{Price: r.Price(false), Own: c.Own(), Shared: c.Shared}
-	if len(r.Also) == 0 && !c.Visitor {
-		return limits, nil
-	}
+	values := httpvalue.Request{Header: req.Header, Query: req.URL.RawQuery, Body: body}
 	var e *contract.Error
-	limits.Items, e = r.items(req, c, s)
+	if len(r.Also) > 0 || c.Visitor {
+		limits.Items, e = r.items(req, &values, c, s)
+	}
+	if e == nil && !s.LimitingOff {
+		e = r.measure(&limits.Price, &values)
+	}
 	return limits, e
 }
 
-func (r *Rule) items(req *http.Request, c *Caller, s Settings) (items []Limit, _ *contract.Error) {
+func (r *Rule) items(req *http.Request, values *httpvalue.Request, c *Caller, s Settings) (items []Limit, _ *contract.Error) {
 	entries := r.alsoFor(c, s.AddressTier, make([]*Also, 0, MaxAlso))
 	reader := itemReader{request: req, policy: s.Policy}
 	if c.Visitor || slices.ContainsFunc(entries, (*Also).ReadsAddress) {
@@ -102,10 +110,10 @@ func (r *Rule) items(req *http.Request, c *Caller, s Settings) (items []Limit, _
 		items = append(items, limitOf(reader.address, cmp.Or(reader.listed.Tier, s.AddressTier)))
 	}
 	reader.owner = ownerOf(c, reader.address)
-	queries := queryReadings(make([]string, 0, 1), req.URL.RawQuery)
+	readings := values.Readings(make([]httpvalue.Request, 0, 1))
 	for _, a := range entries {
-		for _, query := range queries {
-			item, e := reader.item(a, query)
+		for _, reading := range readings {
+			item, e := reader.item(a, reading)
 			if e != nil {
 				return nil, e
 			}
@@ -171,14 +179,14 @@ type itemReader struct {
 	listed  policy.Resolution // the policy's entry for it
 }
 
-// item returns the count that a has for the request, in one reading of its query.
-func (r *itemReader) item(a *Also, query string) (Limit, *contract.Error) {
+// item returns the count that a has for the request, in one reading of its query and form.
+func (r *itemReader) item(a *Also, reading httpvalue.Request) (Limit, *contract.Error) {
 	if l := &r.listed; hasPlan(l) && a.YieldsTo(l.Tier.Name(), l.OwnLimits()) {
 		return limitOf(r.address, l.Tier), nil
 	}
 	values := make([]string, 0, MaxParts)
 	for _, part := range a.By {
-		value, ok := r.value(a, part, query)
+		value, ok := r.value(a, part, reading)
 		if !ok {
 			return Limit{}, &contract.Error{Code: contract.InvalidRequest, Message: fmt.Sprintf(
 				"The request has different or malformed values for %s. Please send exactly one.", part.Name)}
@@ -195,7 +203,7 @@ func hasPlan(r *policy.Resolution) bool {
 	return r.Known && (r.Entry.Tier != nil || r.Organization != nil || r.OwnLimits())
 }
 
-func (r *itemReader) value(a *Also, part Part, query string) (value string, ok bool) {
+func (r *itemReader) value(a *Also, part Part, reading httpvalue.Request) (value string, ok bool) {
 	switch part.Kind {
 	case ByCustomer, ByKey:
 		return "", true
@@ -204,7 +212,12 @@ func (r *itemReader) value(a *Also, part Part, query string) (value string, ok b
 	case ByRoute:
 		return a.Pattern, true
 	case ByPath:
-		return part.valueIn(r.request, target{path: cmp.Or(a.path, r.request.URL.EscapedPath())})
+		reading.Path = []string{part.Variable.In(cmp.Or(a.path, r.request.URL.EscapedPath()))}
+	case ByHeader:
+		if strings.EqualFold(part.Name, "Host") { // net/http keeps it apart from the other headers
+			return part.canonical(strings.ToLower(r.request.Host)), true
+		}
+	case ByQuery, ByBody:
 	}
-	return part.valueIn(r.request, target{query: query})
+	return part.valueIn(&reading)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/route"
+	"github.com/overten/sluice/internal/web/httpvalue"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/keyname"
 )
@@ -63,7 +64,7 @@ func (s shop) limits(key, address, target string, by ...route.Part) (route.Limit
 	req := httptest.NewRequest("GET", target, nil)
 	req.RemoteAddr = address + ":1"
 	rule := route.Rule{Also: []route.Also{{Tier: "item", By: by, Pattern: "/search"}}}
-	return rule.Limits(req, &c, s.Settings)
+	return rule.Limits(req, httpvalue.Body{}, &c, s.Settings)
 }
 
 func TestItemsOfARequest(t *testing.T) {

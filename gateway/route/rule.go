@@ -24,15 +24,16 @@ type Rule struct {
 	Tiers []string
 	// Public: no key is needed. It excludes Run and Tiers.
 	Public bool
-	// Unlimited: requests take nothing from a limit, and no node is asked. It excludes Run, Cost and CostHeader.
+	// Unlimited: requests take nothing from a limit, and no node is asked. It excludes Run, Cost and CostFrom.
 	Unlimited bool
-	// Cost is how many units a request takes, up to 1,000,000,000. 0: one.
-	Cost uint32
-	// CostHeader names the header or trailer in which the upstream says what the request has really cost, in units. Cost
-	// is reserved until the response ends. Clients do not see the header. Empty: the cost is Cost.
-	CostHeader string
-	// Meters are the units that a request takes of the key's meters, by their names.
-	Meters map[string]uint32
+	// Cost is how many units a request takes, up to 1,000,000,000. 0: one. With CostFrom it is the
+	// cost of one item, or what is reserved.
+	Cost     uint32
+	CostFrom Measure
+	// Meters and MetersFrom are the same for the key's meters, by their names. MetersFrom has only those
+	// of Meters that aren't fixed.
+	Meters     map[string]uint32
+	MetersFrom map[string]Measure
 	// MetersOnly: a request that takes from a meter leaves the tier's windows out.
 	MetersOnly bool
 	// Also has further limits that a request must fit, up to MaxAlso.

@@ -68,12 +68,15 @@ func TestRootOfAnUnlimitedSubtreeKeepsItsTiers(t *testing.T) {
 }
 
 func TestContradictoryRoutesRejectOnlyRespelledPaths(t *testing.T) {
+	reported := Measure{Header: "X-Cost"}
 	for name, routes := range map[string][2]Rule{
-		"tiers":        {{Tiers: []string{"free"}}, {Tiers: []string{"pro"}}},
-		"usage":        {{API: modelapi.OpenAI, Usage: "tokens"}, {API: modelapi.OpenAI, Usage: "credits"}},
-		"cost headers": {{CostHeader: "X-Cost"}, {CostHeader: "X-Price"}},
-		"a fixed cost": {{CostHeader: "X-Cost"}, {Cost: 5}},
-		"a fixed use":  {{Meters: map[string]uint32{"tokens": 9}}, {API: modelapi.OpenAI, Usage: "tokens"}},
+		"tiers":         {{Tiers: []string{"free"}}, {Tiers: []string{"pro"}}},
+		"usage":         {{API: modelapi.OpenAI, Usage: "tokens"}, {API: modelapi.OpenAI, Usage: "credits"}},
+		"cost headers":  {{CostFrom: reported}, {CostFrom: Measure{Header: "X-Price"}}},
+		"a fixed cost":  {{CostFrom: reported}, {Cost: 5}},
+		"items":         {{CostFrom: reported}, {CostFrom: Measure{Counts: []Count{{Name: "q", Times: 1}}}}},
+		"a fixed meter": {{Meters: map[string]uint32{"m": 1}, MetersFrom: map[string]Measure{"m": reported}}, {Meters: map[string]uint32{"m": 2}}},
+		"a fixed use":   {{Meters: map[string]uint32{"tokens": 9}}, {API: modelapi.OpenAI, Usage: "tokens"}},
 	} {
 		routes[0].Pattern, routes[1].Pattern = "/", "/a"
 		table, _ := NewTable(routes[:])
@@ -128,7 +131,10 @@ func drawRules(t *rapid.T) Rule {
 	if r.MetersOnly = len(r.Meters) > 0 && rapid.Bool().Draw(t, "meters only"); !r.MetersOnly {
 		r.Cost = units.Draw(t, "cost")
 	}
-	r.CostHeader = rapid.SampledFrom([]string{"", "", "", "X-Cost"}).Draw(t, "cost header")
+	measure := rapid.SampledFrom([]Measure{{}, {}, {}, {Header: "X-Cost"}, {Counts: []Count{{Name: "a", Times: 1}}}, {Counts: []Count{{Name: "b", Times: 1}}}})
+	if r.CostFrom = measure.Draw(t, "cost from"); r.Meters["search"] > 0 {
+		r.MetersFrom = map[string]Measure{"search": measure.Draw(t, "meter from")}
+	}
 	if r.Usage = rapid.SampledFrom([]string{"", "", "tokens", "tokens", "credits"}).Draw(t, "usage"); r.Usage != "" {
 		r.API, r.MaxAnswerReservation = modelapi.OpenAI, rapid.Uint32Range(0, 2).Draw(t, "cap")
 	}
@@ -154,6 +160,12 @@ func (a *api) exempts(method, path string) bool {
 	return false
 }
 
+// measuresLess reports whether a request can pay less by got than by want, whose amount has these units.
+func measuresLess(got, want Measure, units uint32) bool {
+	return got.Header != want.Header && (!want.IsFixed() || units > 1) ||
+		slices.ContainsFunc(want.Counts, func(c Count) bool { return !slices.Contains(got.Counts, c) })
+}
+
 // milder returns a rule in which got is milder than want, or "".
 func milder(got, want *Rule) string {
 	allows := func(r *Rule, tier string) bool { return len(r.Tiers) == 0 || slices.Contains(r.Tiers, tier) }
@@ -165,14 +177,15 @@ func milder(got, want *Rule) string {
 	}
 	reserved := func(r *Rule) uint32 { return cmp.Or(r.MaxAnswerReservation, modelapi.MaxTokens) }
 	for rule, isMilder := range map[string]bool{
-		"public":      got.Public && !want.Public,
-		"unlimited":   got.Unlimited && !want.Unlimited,
-		"run":         want.Run && !got.Run,
-		"tiers":       slices.ContainsFunc([]string{"free", "pro", "other"}, func(tier string) bool { return allows(got, tier) && !allows(want, tier) }),
-		"cost":        cost(got) < cost(want),
-		"cost_header": got.CostHeader != want.CostHeader && (want.CostHeader != "" || cost(want) > 1),
-		"meters":      got.Meters["search"] < want.Meters["search"] || got.Meters["export"] < want.Meters["export"],
-		"usage":       want.Usage != "" && (got.Usage != want.Usage || reserved(got) < reserved(want)),
+		"public":          got.Public && !want.Public,
+		"unlimited":       got.Unlimited && !want.Unlimited,
+		"run":             want.Run && !got.Run,
+		"tiers":           slices.ContainsFunc([]string{"free", "pro", "other"}, func(tier string) bool { return allows(got, tier) && !allows(want, tier) }),
+		"cost":            cost(got) < cost(want),
+		"cost's measure":  measuresLess(got.CostFrom, want.CostFrom, cost(want)),
+		"meter's measure": measuresLess(got.MetersFrom["search"], want.MetersFrom["search"], want.Meters["search"]),
+		"meters":          got.Meters["search"] < want.Meters["search"] || got.Meters["export"] < want.Meters["export"],
+		"usage":           want.Usage != "" && (got.Usage != want.Usage || reserved(got) < reserved(want)),
 	} {
 		if isMilder {
 			return rule

@@ -1,7 +1,6 @@
 package route
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 )
@@ -15,21 +14,33 @@ func strictest(a, b *Rule) (*Rule, bool) {
 	both.Public = a.Public && b.Public
 	both.Unlimited = a.Unlimited && b.Unlimited
 	both.Run = a.Run || b.Run
-	both.Meters = largerUnits(a.Meters, b.Meters)
 	both.addAlso(b)
-	ok := both.restrictTiers(b) && both.raiseCost(a, b) && both.addUsage(b)
+	ok := both.restrictTiers(b) && both.raiseCost(a, b) && both.raiseMeters(b) && both.addUsage(b)
 	return &both, ok && len(both.MeterProblems()) == 0
 }
 
-func largerUnits(a, b map[string]uint32) map[string]uint32 {
-	if len(a) == 0 {
-		return b
+// raiseMeters gives r the larger of its own amount and that of other, for each meter. It returns false
+// if two amounts can't be combined.
+func (r *Rule) raiseMeters(other *Rule) bool {
+	if len(other.Meters) == 0 {
+		return true
 	}
-	larger := maps.Clone(a)
-	for name, units := range b {
-		larger[name] = max(larger[name], units)
+	meters, measures := map[string]uint32{}, map[string]Measure{}
+	maps.Copy(meters, r.Meters)
+	maps.Copy(measures, r.MetersFrom)
+	for name, units := range other.Meters {
+		both, ok := larger(amount{meters[name], measures[name]}, amount{units, other.MetersFrom[name]})
+		if !ok {
+			return false
+		}
+		if meters[name] = both.units; !both.from.IsFixed() {
+			measures[name] = both.from
+		}
 	}
-	return larger
+	if r.Meters = meters; len(measures) > 0 {
+		r.MetersFrom = measures
+	}
+	return true
 }
 
 // addAlso gives r the further limits of other that it lacks.
@@ -55,16 +66,12 @@ func (r *Rule) restrictTiers(other *Rule) bool {
 	return len(r.Tiers) > 0
 }
 
-// raiseCost gives r the higher cost of a and b. It returns false if the upstream could report a cost
-// for one route that undercuts the other's.
+// raiseCost gives r the higher cost of a and b. It returns false if the two can't be combined.
 func (r *Rule) raiseCost(a, b *Rule) bool {
-	r.Cost = max(a.Cost, b.Cost)
+	cost, ok := larger(amount{a.Cost, a.CostFrom}, amount{b.Cost, b.CostFrom})
+	r.Cost, r.CostFrom = cost.units, cost.from
 	r.MetersOnly = !r.Unlimited && (a.MetersOnly || a.Unlimited) && (b.MetersOnly || b.Unlimited)
-	r.CostHeader = cmp.Or(a.CostHeader, b.CostHeader)
-	agrees := func(route *Rule) bool {
-		return route.CostHeader == r.CostHeader || route.CostHeader == "" && route.Cost <= 1
-	}
-	return agrees(a) && agrees(b)
+	return ok
 }
 
 // addUsage makes r count the tokens that other counts. It returns false if they use different meters.

@@ -1,48 +1,28 @@
 package route
 
 import (
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/overten/sluice/internal/web/httpvalue"
 )
 
-// A target is one reading of a request's path and query, with their escapes.
-type target struct{ path, query string }
-
-// queryReadings appends to list the queries that upstreams may take query for. For some it ends at
-// a #, and for some a semicolon doesn't end a parameter.
-func queryReadings(list []string, query string) []string {
-	list = append(list, query)
-	if before, _, found := strings.Cut(query, "#"); found {
-		list = append(list, before)
-	}
-	for _, reading := range list {
-		if strings.Contains(reading, ";") {
-			list = append(list, strings.ReplaceAll(reading, ";", "%3B"))
-		}
-	}
-	return list
-}
-
-// valueIn returns the value of a header, a query parameter or a path variable, or "" if there is none. It
-// returns false if the value is malformed, or if the request has several that contradict each other.
-func (p Part) valueIn(req *http.Request, t target) (value string, ok bool) {
-	from := httpvalue.Request{Header: req.Header, Query: t.query}
-	switch {
-	case p.Kind == ByPath:
-		from.Path = []string{p.Variable.In(t.path)}
-	case p.Kind == ByHeader && strings.EqualFold(p.Name, "Host"): // net/http keeps it apart from the other headers
-		return p.canonical(strings.ToLower(req.Host)), true
+// valueIn returns the value of a part that has a name, or "" if there is none. It returns false if the value
+// is malformed, or if the request has several that contradict each other.
+func (p Part) valueIn(req *httpvalue.Request) (value string, ok bool) {
+	places := []httpvalue.Place{httpvalue.Place(p.Kind), httpvalue.InQuery}
+	if p.Kind != ByBody { // many frameworks merge the query into the body's fields
+		places = places[:1]
 	}
 	found := false
-	for v := range from.Values(httpvalue.Place(p.Kind), p.Name) {
-		text, ok := v.Text()
-		if text = p.canonical(text); !ok || found && text != value {
-			return "", false
+	for _, place := range places {
+		for v := range req.Values(place, p.Name) {
+			text, ok := v.Text()
+			if text = p.canonical(text); !ok || found && text != value {
+				return "", false
+			}
+			value, found = text, true
 		}
-		value, found = text, true
 	}
 	return value, true
 }

@@ -17,7 +17,7 @@ const MaxCandidates = 8
 // finds none. It reads past malformed values, and splits a value at spaces, commas, semicolons and
 // quotes, as some APIs do.
 func (l List) Candidates(r Request, prefixes []string) (keys []Key) {
-	for _, s := range l.orDefault() {
+	for _, s := range l.OrDefault() {
 		for _, key := range s.candidates(r, prefixes) {
 			if !slices.ContainsFunc(keys, func(k Key) bool { return k.Text == key.Text }) {
 				keys = append(keys, key)
@@ -34,7 +34,7 @@ func (l List) Candidates(r Request, prefixes []string) (keys []Key) {
 // [contract.WellFormedKey] and have one of the prefixes. Unlike a result of [List.Find], they may have
 // commas. It returns nil if a source can't be decoded.
 func (l List) Values(r Request, prefixes []string) []string {
-	values, ok := l.orDefault().values(r)
+	values, ok := l.OrDefault().values(r)
 	if !ok {
 		return nil
 	}
@@ -42,7 +42,8 @@ func (l List) Values(r Request, prefixes []string) []string {
 	return slices.DeleteFunc(slices.Compact(values), func(v string) bool { return !contract.WellFormedKey(v) || !hasPrefix(v, prefixes) })
 }
 
-func (l List) orDefault() List {
+// OrDefault returns l, or the sources that an empty List stands for.
+func (l List) OrDefault() List {
 	if len(l) == 0 {
 		return List{Bearer(), {Header, "X-Api-Key"}}
 	}

@@ -103,19 +103,25 @@ func (b Body) json() string {
 func (b Body) FormFields(names ...string) Body {
 	var kept strings.Builder
 	for pair := range strings.FieldsFuncSeq(b.form(), func(c rune) bool { return c == '&' || c == ';' }) {
-		if slices.ContainsFunc(names, func(name string) bool { _, ok := valueOf(pair, name); return ok }) {
+		if hasOneOf(pair, names) {
 			kept.WriteString(pair + "&")
 		}
 	}
 	return Body{text: kept.String(), isForm: true}
 }
 
+func hasOneOf(pair string, names []string) bool {
+	spelling, _, _ := strings.Cut(pair, "=")
+	spelling = unescape(spelling)
+	return slices.ContainsFunc(names, func(name string) bool { return isSpelling(spelling, name) })
+}
+
 // ReplaceSecret returns the form b with replacement, which must be escaped, in the first field that has
-// exactly this name and the value secret. All other fields with a spelling of the name become empty.
+// exactly one of the names and the value secret.
 //
-// A server might take those for a part of another value, and send that back to the client. For the
-// same reason, ReplaceSecret doesn't change a body that is JSON too.
-func (b Body) ReplaceSecret(name, secret, replacement string) Body {
+// Other fields with a spelling of the names become empty. A server might take those for a part of another
+// value, and send that back to the client. For the same reason, a body that is JSON too stays as it is.
+func (b Body) ReplaceSecret(names []string, secret, replacement string) Body {
 	if b.isJSON || !b.isForm {
 		return b
 	}
@@ -123,14 +129,14 @@ func (b Body) ReplaceSecret(name, secret, replacement string) Body {
 	for pairs := range strings.SplitSeq(b.text, "&") {
 		separator := "&"
 		for pair := range strings.SplitSeq(pairs, ";") {
-			if raw, ok := valueOf(pair, name); ok {
+			if spelling, raw, found := strings.Cut(pair, "="); found && hasOneOf(pair, names) {
 				value, _ := Value{Raw: raw, escaped: true}.Word()
-				if pair = strings.TrimSuffix(pair, raw); value == secret && pair+raw == pairs && unescape(pair) == name+"=" {
+				isExact := pair == pairs && value == secret && slices.Contains(names, unescape(spelling))
+				if pair = spelling + "="; isExact {
 					pair, replacement = pair+replacement, ""
 				}
 			}
-			text.WriteString(separator)
-			text.WriteString(pair)
+			text.WriteString(separator + pair)
 			separator = ";"
 		}
 	}

@@ -148,7 +148,7 @@ func TestReplaceSecret(t *testing.T) {
 		"KEY=old&key[]=old&key":       "KEY=&key[]=&key",
 		`{"text":"repeat &key=old&"}`: `{"text":"repeat &key=old&"}`,
 	} {
-		if got := parse(t, formType, form).ReplaceSecret("key", "old", "new").String(); got != want {
+		if got := parse(t, formType, form).ReplaceSecret([]string{"key"}, "old", "new").String(); got != want {
 			t.Errorf("%s: %s, want %s", form, got, want)
 		}
 	}
@@ -213,7 +213,7 @@ func FuzzBody(f *testing.F) {
 		if json.Unmarshal([]byte(text), &decoded) == nil && len(decoded.Port) > items {
 			t.Fatalf("%d items, but package json finds %d", items, len(decoded.Port))
 		}
-		swapped := &httpvalue.Request{Body: parse(t, contentType, body.ReplaceSecret("key", "old", "new").String())}
+		swapped := &httpvalue.Request{Body: parse(t, contentType, body.ReplaceSecret([]string{"key"}, "old", "new").String())}
 		if after, _ := swapped.Items("port"); after > items {
 			t.Fatalf("%d items, but %d after replacing the key", items, after)
 		}

@@ -27,7 +27,7 @@ for each part of the entry's "by", in the same order:
     (for a request without an API key, pass its address, as in --key ip:203.0.113.7)
   - address=IP
   - route=PATTERN
-  - path=VALUE, query=VALUE or header=VALUE. If the request had no value, pass customer instead.
+  - path=VALUE, query=VALUE, header=VALUE or body=VALUE. If the request had no value, pass customer instead.
     With normalize, pass the value in lowercase and a number without leading zeros.
 A monthly quota of a customer or key follows its billing day, as it does in the gateway.`
 
@@ -180,8 +180,8 @@ func (s *selectedItem) addPart(text string, who customer) (err error) {
 		}
 	case kind == route.ByAddress:
 		value, err = addressKeyOf(value)
-	case value == "" || !slices.Contains([]route.PartKind{route.ByRoute, route.ByPath, route.ByQuery, route.ByHeader}, kind):
-		return errors.New("must be customer, key, address=IP, route=PATTERN, path=VALUE, query=VALUE or header=VALUE")
+	case value == "" || !slices.Contains([]route.PartKind{route.ByRoute, route.ByPath, route.ByQuery, route.ByHeader, route.ByBody}, kind):
+		return errors.New("must be customer, key, address=IP, route=PATTERN, path=VALUE, query=VALUE, header=VALUE or body=VALUE")
 	}
 	s.entry.By, s.values = append(s.entry.By, route.Part{Kind: route.PartKind(name)}), append(s.values, value)
 	return err

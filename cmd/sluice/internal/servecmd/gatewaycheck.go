@@ -125,9 +125,10 @@ func costText(c *config.Config, r *route.Rule) string {
 		return "nothing while limiting is off"
 	}
 	price := r.Price(r.Usage != "")
-	text := fmt.Sprint(price.Cost)
+	text := unitsText(price.Cost, r.CostFrom)
 	for _, name := range slices.Sorted(maps.Keys(price.Meters)) {
-		text += fmt.Sprintf(";%s=%d", name, price.Meters[name])
+		from := r.MetersFrom[name]
+		text += ";" + name + "=" + unitsText(price.Meters[name], from) + cli.TextUnless(from.Header == "", " (then the value of "+from.Header+")")
 	}
 	if r.Usage != "" {
 		text += ", plus the response's usage on " + r.Usage + cli.TextUnless(len(c.Models) == 0, " weighted by model price")
@@ -139,12 +140,20 @@ func costText(c *config.Config, r *route.Rule) string {
 		text += fmt.Sprintf(" (reserves at most %d per response)", r.MaxAnswerReservation)
 	}
 	if price.Estimated {
-		text += ", then the value of " + r.CostHeader
+		text += ", then the value of " + r.CostFrom.Header
 	}
 	if price.Run {
 		text += ", and a run"
 	}
 	return text
+}
+
+// unitsText says what a request takes of one amount before it is forwarded.
+func unitsText(units uint32, from route.Measure) string {
+	if len(from.Counts) == 0 {
+		return fmt.Sprint(units)
+	}
+	return fmt.Sprintf("%d for each item of %s", units, from.Counts[0].Name)
 }
 
 // callersText says who can use the route.
