@@ -1,7 +1,5 @@
 // Keeps one caller's response from reaching another caller through an HTTP cache.
-import type { IncomingHttpHeaders, OutgoingHttpHeader, OutgoingHttpHeaders, ServerResponse } from 'node:http'
-
-type GivenHeaders = OutgoingHttpHeaders | OutgoingHttpHeader[]
+import type { IncomingHttpHeaders, OutgoingHttpHeader, ServerResponse } from 'node:http'
 
 const keyHeaders = ['Authorization', 'X-Api-Key']
 
@@ -10,30 +8,8 @@ export function needsPrivacy(keys: string[], received: IncomingHttpHeaders): boo
   return !keys.every(key => key.startsWith('ip:')) || Boolean(received.authorization) || Boolean(received['x-api-key'])
 }
 
-/** Makes the response private when it begins, which is when the route can no longer change its headers. */
-export function keepPrivate(response: ServerResponse): void {
-  const writeHead = response.writeHead.bind(response)
-  response.writeHead = (status: number, second?: string | GivenHeaders, third?: GivenHeaders) => {
-    if (response.headersSent) return writeHead(status) // throws the usual error
-    setGiven(response, typeof second === 'string' ? third : (third ?? second))
-    makePrivate(response, status)
-    return typeof second === 'string' ? writeHead(status, second) : writeHead(status)
-  }
-}
-
-/** Sets the headers that were passed to `writeHead`: an object, a list of pairs, or a list of names and values in turn. */
-function setGiven(response: ServerResponse, given: GivenHeaders | undefined): void {
-  if (!Array.isArray(given)) {
-    for (const [name, value] of Object.entries(given ?? {})) if (name && value !== undefined) response.setHeader(name, value)
-    return
-  }
-  const list = (Array.isArray(given[0]) ? given.flat() : given) as string[]
-  for (let i = 0; i < list.length; i += 2) response.removeHeader(list[i]!)
-  for (let i = 0; i < list.length; i += 2) response.appendHeader(list[i]!, list[i + 1]!)
-}
-
-/** The headers of a 304 replace those that the client has stored, so a 304 gets no new ones. */
-function makePrivate(response: ServerResponse, status: number): void {
+/** Keeps a response out of shared caches. The headers of a 304 replace those that the client has stored, so a 304 gets no new ones. */
+export function makePrivate(response: ServerResponse, status: number): void {
   for (const name of response.getHeaderNames()) {
     // Some CDNs and proxies obey these headers instead of Cache-Control.
     if (/(-cache|^surrogate|^edge)-control$/.test(name)) response.setHeader(name, 'no-store')

@@ -14,6 +14,8 @@ import { Tally } from './tokens.js'
  * so a run whose answer was abandoned waits until the response closes: the model may still be working.
  */
 export class Charge {
+  /** Is called when the reservation is settled with a known number of tokens. */
+  onSettle: ((tokens: number) => void) | undefined
   private readonly tally: Tally
   private stream: CountedStream<unknown> | undefined
   private ending: Ending | undefined
@@ -97,7 +99,11 @@ export class Charge {
     const keeps = unknown > 0 && !reported
     if (keeps) this.limiter.log.warn(`sluice: run ${lease.runId}: the model's response has no token usage, so the estimate stays counted`)
     // Without a number, each key keeps what it has reserved.
-    if (tokens > 0 || unknown !== 1) lease.meters = { [this.options.meter]: Math.min(Math.max(tokens + unknownTokens, keeps ? amount : 0), maxCost) }
+    if (tokens > 0 || unknown !== 1) {
+      const used = Math.min(Math.max(tokens + unknownTokens, keeps ? amount : 0), maxCost)
+      lease.meters = { [this.options.meter]: used }
+      this.onSettle?.(used)
+    }
     return lease.release()
   }
 }

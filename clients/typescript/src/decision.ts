@@ -251,16 +251,17 @@ export function tightest(received: Partial<message.Decision>[], asked: readonly 
 }
 
 /** What decisions and meters are compared by. */
-type Standing = Partial<Pick<message.Decision, 'allowed' | 'retryAfterMs' | 'limit' | 'remaining' | 'resetAfterMs'>>
+type Standing = Partial<Pick<message.Decision, 'allowed' | 'retryAfterMs' | 'limit' | 'remaining' | 'resetAfterMs' | 'shadow'>>
 
 /**
  * Reports whether a limits more than b. A denial is tighter than an allowance. Of two denials, one that no wait helps is
- * tighter, or else the longer wait. Of two allowances, the one with fewer units left is tighter, or else the later reset.
- * An allowance without a limit is never tighter.
+ * tighter, or else the longer wait. Of two allowances, an enforced limit is tighter than a shadow tier's, or else the one
+ * with fewer units left, or else the later reset. An allowance without a limit is never tighter.
  */
-function isTighter(a: Standing, b: Standing): boolean {
+export function isTighter(a: Standing, b: Standing): boolean {
   if (!a.allowed !== !b.allowed) return !a.allowed
   if (!a.allowed) return (a.retryAfterMs || Infinity) > (b.retryAfterMs || Infinity)
+  if (a.limit && b.limit && !a.shadow !== !b.shadow) return !a.shadow
   if (unitsLeft(a) !== unitsLeft(b)) return unitsLeft(a) < unitsLeft(b)
   return (a.resetAfterMs ?? 0) > (b.resetAfterMs ?? 0)
 }
@@ -270,11 +271,13 @@ function unitsLeft({ limit, remaining = 0 }: Standing): number {
 }
 
 function tightestMeters(all: Partial<message.Decision>[]): message.Decision['meters'] {
-  const standingOf = (m: message.MeterState): Standing => ({ ...m, allowed: !nameOf(m.reason ?? 0, 'REASON_') })
-  const meters = new Map<string, message.MeterState>()
-  for (const [name, meter] of all.flatMap(d => Object.entries(d.meters ?? {}))) {
-    const other = meters.get(name)
-    if (!other || isTighter(standingOf(meter), standingOf(other))) meters.set(name, meter)
+  const chosen = new Map<string, { meter: message.MeterState; standing: Standing }>()
+  for (const { meters = {}, shadow } of all) {
+    for (const [name, meter] of Object.entries(meters)) {
+      const standing = { ...meter, shadow, allowed: !nameOf(meter.reason ?? 0, 'REASON_') }
+      const other = chosen.get(name)
+      if (!other || isTighter(standing, other.standing)) chosen.set(name, { meter, standing })
+    }
   }
-  return Object.fromEntries(meters)
+  return Object.fromEntries(chosen.entries().map(([name, { meter }]) => [name, meter]))
 }

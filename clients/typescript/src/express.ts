@@ -5,6 +5,7 @@ import type { Request, Response } from 'express'
 import { withCount } from './counted.js'
 import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions, type Verdict } from './http.js'
 import { checkLimiter } from './options.js'
+import { noteRefusal } from './responseheaders.js'
 import type { Sluice } from './sluice.js'
 
 type Next = (error?: unknown) => void
@@ -49,6 +50,7 @@ async function limit(limiter: Sluice, options: LimitOptions<Request, Response>, 
 export function limitErrors(error: unknown, request: IncomingMessage, response: ServerResponse, next: Next): void {
   const refusal = !response.headersSent && refusalOfThrown(error, request.headers, response)
   if (!refusal) return next(error)
+  noteRefusal(response)
   response.statusCode = refusal.status
   for (const [name, value] of Object.entries(refusal.headers)) response.setHeader(name, value)
   response.end(bodyOf(refusal))

@@ -2,6 +2,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { withCount } from './counted.js'
 import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions, type Verdict } from './http.js'
 import { checkLimiter } from './options.js'
+import { noteRefusal } from './responseheaders.js'
 import type { Sluice } from './sluice.js'
 
 export interface FastifyLimitOptions extends LimitOptions<FastifyRequest, FastifyReply> {
@@ -45,5 +46,7 @@ Object.assign(rateLimit, { [Symbol.for('skip-override')]: true, [Symbol.for('fas
  */
 export function limitErrors(error: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const refusal = !reply.raw.headersSent && refusalOfThrown(error, request.headers, reply)
-  return refusal ? reply.code(refusal.status).headers(refusal.headers).send(bodyOf(refusal)) : reply.send(error)
+  if (!refusal) return reply.send(error)
+  noteRefusal(reply.raw)
+  return reply.code(refusal.status).headers(refusal.headers).send(bodyOf(refusal))
 }

@@ -18,6 +18,8 @@ interface Reported extends Numbers {
   deniedBy: string
   /** The meters that the request named with 0 units. */
   watched: readonly string[]
+  shadow?: boolean
+  each: readonly Pick<Reported, 'shadow' | 'meters'>[]
 }
 
 /** The longest wait, in seconds, after which SDKs should retry automatically. */
@@ -39,15 +41,34 @@ export function setWait(headers: Record<string, string>, seconds: number): void 
 }
 
 /**
- * Returns the limit for the headers without a meter's name. That is the meter that denied the request, or else the request
- * windows, or else the tightest meter that it used.
+ * Returns the meter for the headers without a meter's name, or '' for the request windows. That is the meter that denied the request,
+ * or else the request windows, or else the tightest meter that it used. Enforced limits come before those of shadow tiers.
  */
-function plainNumbers(d: Reported): Numbers {
-  if (d.limit > 0 && !d.deniedBy) return d
+function plainLimit(d: Reported): string {
+  if (d.limit > 0 && !d.deniedBy && !d.shadow) return ''
   const meters = new Map(Object.entries(d.meters).filter(([, meter]) => meter.limit > 0))
-  const used = d.limit > 0 ? [] : [...meters.keys()].filter(name => !d.watched.includes(name))
-  const byRoom = used.sort().map(name => meters.get(name)!).sort((a, b) => a.remaining - b.remaining || b.resetMs - a.resetMs)
-  return meters.get(d.deniedBy) ?? byRoom[0] ?? d
+  if (meters.has(d.deniedBy)) return d.deniedBy
+  const byRoom = (a: Numbers, b: Numbers) => a.remaining - b.remaining || b.resetMs - a.resetMs
+  const used = [...meters.keys()].filter(name => !d.watched.includes(name)).sort().sort((a, b) => byRoom(meters.get(a)!, meters.get(b)!))
+  const candidates = d.limit > 0 ? ['', ...used] : used
+  return candidates.find(name => !isShadow(d, name)) ?? candidates[0] ?? ''
+}
+
+/** Reports whether only shadow tiers limit a meter, or the requests if `meter` is empty. */
+function isShadow(d: Reported, meter: string): boolean {
+  return meter ? d.each.every(({ shadow, meters }) => shadow || !meters[meter]?.limit) : Boolean(d.shadow)
+}
+
+/** Returns what a meter adds to the names of its headers, such as `-Tokens`. */
+function suffixOf(meter: string): string {
+  return `-${meter}`.replace(/-[a-z]/g, start => start.toUpperCase())
+}
+
+/** Returns the suffixes of the `X-RateLimit-*` headers that report a shadow tier's limit. */
+export function shadowSuffixes(d: Reported): string[] {
+  if (!d.each.some(key => key.shadow)) return []
+  const meters = Object.keys(d.meters).filter(name => isShadow(d, name)).map(suffixOf)
+  return isShadow(d, plainLimit(d)) ? ['', ...meters] : meters
 }
 
 /** Returns `X-RateLimit-*`, also of each meter, and `Retry-After` if the request was denied and waiting helps. Both waits round up. */
@@ -59,8 +80,9 @@ export function headersOf(d: Reported, nowMs = Date.now()): Record<string, strin
     headers[`X-RateLimit-Remaining${suffix}`] = String(remaining)
     headers[`X-RateLimit-Reset${suffix}`] = String(Math.ceil((resetAt?.getTime() ?? nowMs + resetMs) / 1000))
   }
-  add('', plainNumbers(d))
-  for (const [name, meter] of Object.entries(d.meters)) add(`-${name}`.replace(/-[a-z]/g, start => start.toUpperCase()), meter)
+  const plain = plainLimit(d)
+  add('', plain ? d.meters[plain]! : d)
+  for (const [name, meter] of Object.entries(d.meters)) add(suffixOf(name), meter)
   const waitMs = suggestedWaitMs(d)
   if (!d.allowed && waitMs) setWait(headers, Math.ceil(waitMs / 1000))
   return headers

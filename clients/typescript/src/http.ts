@@ -1,11 +1,13 @@
 // What the middleware of all frameworks does: it asks about a request, and says how to answer one that may not pass.
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
-import { keepPrivate, needsPrivacy } from './caching.js'
+import { needsPrivacy } from './caching.js'
 import { ietfHeadersOf, refusalOfDenial, refusalOfError, refusalOfKey, type Refusal } from './contract.js'
 import type { Count } from './counted.js'
 import { SluiceError, Undecided } from './errors.js'
+import { shadowSuffixes } from './headers.js'
 import { isRequestId, type Key } from './options.js'
 import { randomHex } from './random.js'
+import { noteRefusal, responseHeaders, type Shown } from './responseheaders.js'
 import type { Sluice } from './sluice.js'
 
 export interface LimitOptions<Request, Response> {
@@ -30,11 +32,8 @@ export type KeyValue = string | number | bigint
 type RequestKey = KeyValue | (Omit<Key, 'key'> & { key: KeyValue })
 
 /** The headers for a response, and what to answer if the request may not pass. */
-export interface Verdict {
-  headers: Record<string, string>
+export interface Verdict extends Shown {
   refusal?: Refusal
-  /** The request passes with an API key, so shared caches must not store its response. */
-  isPrivate?: boolean
   /** Absent unless the request passes and was counted. */
   count?: Count
 }
@@ -58,25 +57,19 @@ export async function decide<Request, Response>(
     if (options.ietf) Object.assign(headers, ietfHeadersOf(decision))
     if (!decision.allowed) return refusedBy(refusalOfDenial(decision), headers)
     const count = decision.decided ? { limiter, keys: keys.filter(k => (k.cost ?? first.cost) !== 0) } : undefined
-    return { headers: { ...headers, ...decision.headers }, isPrivate: needsPrivacy(keys.map(k => k.key), received), count }
+    const isPrivate = needsPrivacy(keys.map(k => k.key), received)
+    return { headers: { ...headers, ...decision.headers }, shadow: shadowSuffixes(decision), isPrivate, count }
   } catch (error) {
     if (!(error instanceof Undecided)) limiter.log.warn(`sluice: the limiter rejected a call: ${String(error)} [request ${headers['X-Request-Id']}]`)
     return refusedBy(refusalOfError(error), headers)
   }
 }
 
-/** Sets the headers of a verdict. Those of an earlier limiter stay if that is tighter, unless this one refuses. */
-export function setHeaders(response: ServerResponse, { headers, refusal, isPrivate }: Verdict): void {
-  if (isPrivate) keepPrivate(response)
-  const left = (value: unknown) => Number(value ?? Infinity)
-  const isLooser = (name: string) => {
-    const meter = /^X-RateLimit-[A-Za-z]+(-.+)$/.exec(name)?.[1] ?? '' // each is compared by itself
-    const [remaining, reset] = [`X-RateLimit-Remaining${meter}`, `X-RateLimit-Reset${meter}`]
-    const more = left(headers[remaining]) - left(response.getHeader(remaining))
-    return more > 0 || (more === 0 && Number(headers[reset]) < Number(response.getHeader(reset)))
-  }
-  const changes = Object.entries(headers).filter(([name]) => refusal || !response.hasHeader(name) || !isLooser(name))
-  for (const [name, value] of changes) response.setHeader(name, value)
+/** Sets the headers of a verdict. Those of a refusal replace any others. */
+export function setHeaders(response: ServerResponse, verdict: Verdict): void {
+  if (!verdict.refusal) return responseHeaders(response).add(verdict)
+  noteRefusal(response)
+  for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value)
 }
 
 /** Returns the body of a refusal as it is sent. */

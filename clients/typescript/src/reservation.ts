@@ -1,8 +1,9 @@
 // Reserves the tokens of a request for each of its keys.
 import type { Denial } from './contract.js'
-import type { Decision, Meter } from './decision.js'
+import { isTighter, type Decision, type Meter } from './decision.js'
 import { LimitReached } from './errors.js'
 import type { Estimate } from './estimate.js'
+import { headersOf } from './headers.js'
 import type { Lease } from './lease.js'
 import { keyOf, maxCost, type RunOptions } from './options.js'
 import type { Sluice } from './sluice.js'
@@ -30,6 +31,8 @@ export interface Reservation {
   lease: Lease
   /** The tokens that the first key has reserved. */
   amount: number
+  /** Returns the rate limit headers with what is left once the reservation is settled with so many tokens. */
+  headersAfter(tokens: number): Record<string, string>
 }
 
 /** Reserves tokens, or throws {@link LimitReached}. Each key's leader chooses the amount that suits its limit and balance. */
@@ -41,13 +44,30 @@ export async function reserve(limiter: Sluice, options: ReserveOptions, need: Ne
   const minMeters = [minimum, ...also.map(other => (keyOf(other).meters ? undefined : minimum))]
   try {
     const lease = await limiter.take(options.key, { ...options, meters: { ...options.meters, [meter]: wanted } }, !options.run, minMeters)
-    const first = lease.decision!.each[0]!
+    const decision = lease.decision!
     // A dry run makes the reservation that an enforced tier would get.
-    const state = stateOf(first.wouldDeny, meter) ?? stateOf(first, meter)
-    return { lease, amount: state?.fitted ?? wanted }
+    const amounts = decision.each.map(d => (stateOf(d.wouldDeny, meter) ?? stateOf(d, meter))?.fitted ?? wanted)
+    const at = Date.now()
+    const headersAfter = (tokens: number) => {
+      const refunds = amounts.map((amount, i) => (minMeters[i] ? amount - tokens : 0))
+      return headersOf({ ...decision, each: decision.each, watched: decision.watched, meters: refunded(decision, meter, refunds) }, at)
+    }
+    return { lease, amount: amounts[0]!, headersAfter }
   } catch (error) {
     throw error instanceof LimitReached ? new LimitReached(explain(error.decision, meter, need)) : error
   }
+}
+
+/** Returns a decision's meters after each key has got tokens back, or has been charged more if its refund is negative. */
+function refunded(decision: Decision, meter: string, refunds: number[]): Record<string, Meter> {
+  const states = decision.each.flatMap((d, i) => {
+    const state = stateOf(d, meter)
+    if (!state) return []
+    const isCounted = !(d.shadow && decision.wouldDeny)
+    const remaining = Math.max(0, Math.min(state.remaining + (isCounted ? refunds[i]! : 0), state.limit))
+    return { ...state, remaining, allowed: true, shadow: d.shadow, resetAfterMs: state.resetMs }
+  })
+  return states.length === 0 ? decision.meters : { ...decision.meters, [meter]: states.reduce((a, b) => (isTighter(b, a) ? b : a)) }
 }
 
 function stateOf(decision: Pick<Decision, 'meters'> | undefined, meter: string): Meter | undefined {

@@ -6,9 +6,11 @@ import { Charge } from './charge.js'
 import { Decision } from './decision.js'
 import { LimitReached, SluiceError } from './errors.js'
 import { estimateOf } from './estimate.js'
-import { isKey, keyTextOf, setHeaders, type KeyValue } from './http.js'
+import { shadowSuffixes } from './headers.js'
+import { isKey, keyTextOf, type KeyValue } from './http.js'
 import { checkLimiter, maxCost, type RunOptions } from './options.js'
-import { needOf, reserve } from './reservation.js'
+import { needOf, reserve, type Reservation } from './reservation.js'
+import { responseHeaders } from './responseheaders.js'
 import type { Sluice } from './sluice.js'
 
 export interface UsageOptions extends Omit<RunOptions, 'signal'> {
@@ -64,9 +66,19 @@ export async function limitUsage<T>(
   if (signal.aborted) charge.close(true)
   return charge.watch(() => {
     signal.throwIfAborted()
-    if (!response.headersSent) setHeaders(response, { headers: lease.decision!.headers, isPrivate: needsPrivacy([key], response.req.headers) })
+    if (!response.headersSent) showLimits(response, key, reservation, charge)
     return ask(signal)
   }) as Promise<Counted<T>>
+}
+
+/** Sets a reservation's headers, and corrects them if it is settled before the response begins. */
+function showLimits(response: ServerResponse, key: string, reservation: Reservation, charge: Charge): void {
+  const decision = reservation.lease.decision!
+  const shown = { headers: decision.headers, shadow: shadowSuffixes(decision), isPrivate: needsPrivacy([key], response.req.headers) }
+  responseHeaders(response).add(shown)
+  charge.onSettle = tokens => {
+    if (!response.headersSent) responseHeaders(response).correct(shown, reservation.headersAfter(tokens))
+  }
 }
 
 function checkMaxAnswer(tokens: number | undefined): number | undefined {

@@ -193,9 +193,12 @@ async function testExample(t: TestContext, limiter: Sluice, target: string): Pro
   await assert.rejects(chat('').create(body), { status: 401 })
   await assert.rejects(chat('deferred').create({ ...body, deferred: true } as typeof body), { status: 400, error: 'invalid_request' })
   const { response } = await chat('json').create({ ...body, max_tokens: 1e12 }).withResponse()
-  assert.equal(response.headers.get('X-RateLimit-Remaining-Tokens'), '24900', 'the prompt and half of the window are reserved')
+  assert.equal(response.headers.get('X-RateLimit-Remaining-Tokens'), '49958')
   assert.equal(response.headers.get('OpenAI-Organization'), null)
   assert.equal(await usedBy('json'), 42)
+  const streamed = await chat('reserved').create({ ...body, stream: true, max_tokens: 1e12 }).withResponse()
+  assert.equal(streamed.response.headers.get('X-RateLimit-Remaining-Tokens'), '24900', 'the prompt and half of the window are reserved')
+  await Array.fromAsync(streamed.data)
 
   const received = once(models, 'request')
   const stream = await chat('stream').create({ ...body, stream: true, stream_options: { include_obfuscation: false } })
