@@ -26,10 +26,22 @@ func RequestID(h http.Header) string {
 	return hex.EncodeToString(b[:])
 }
 
-// Numbers describe the request windows or of a meter.
+// Numbers describe the request windows or a meter.
 type Numbers struct {
 	contract.RateLimit
 	ResetAt time.Time // as in client.Decision
+	Shadow  bool      // the limit is a shadow tier's, and so is not enforced
+}
+
+// isTighterThan reports whether l is the better one to show. An enforced limit is tighter than a shadow tier's.
+func (l *Numbers) isTighterThan(other *Numbers) bool {
+	switch {
+	case l.Limit == 0 || other.Limit == 0:
+		return l.Limit > 0
+	case l.Shadow != other.Shadow:
+		return other.Shadow
+	}
+	return l.Remaining < other.Remaining || l.Remaining == other.Remaining && l.Reset > other.Reset
 }
 
 // Origin returns the time to pass as now to whatever adds Reset to it. The sum is then exactly the
@@ -65,10 +77,11 @@ func (v *Verdict) Limits() Limits {
 		return limits
 	}
 	if d.Limit > 0 {
-		limits.Requests = Numbers{contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}, d.ResetAt}
+		limits.Requests = Numbers{contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}, d.ResetAt, d.Shadow}
 	}
 	limits.Plain = limits.Requests
-	plain := contract.Plain{HasWindows: d.Limit > 0, DeniedBy: d.DeniedBy}
+	enforced := contract.Plain{HasWindows: d.Limit > 0 && !d.Shadow, DeniedBy: d.DeniedBy}
+	shadow := contract.Plain{HasWindows: d.Limit > 0}
 	named := v.meters
 	for i := range v.checks {
 		named = named.And(v.checks[i].Meters)
@@ -78,9 +91,13 @@ func (v *Verdict) Limits() Limits {
 		if state.Limit == 0 {
 			continue
 		}
-		numbers := Numbers{contract.RateLimit{Limit: state.Limit, Remaining: state.Remaining, Reset: state.Reset}, state.ResetAt}
+		numbers := Numbers{contract.RateLimit{Limit: state.Limit, Remaining: state.Remaining, Reset: state.Reset}, state.ResetAt, v.isShadow(name)}
 		limits.Meters = append(limits.Meters, MeterLimit{numbers, name, state.Reason != client.NotDenied})
-		if plain.Prefers(name, units, numbers.RateLimit) {
+		plain, isEligible := &enforced, true
+		if numbers.Shadow {
+			plain, isEligible = &shadow, limits.Plain.Limit == 0 || limits.Plain.Shadow
+		}
+		if isEligible && plain.Prefers(name, units, numbers.RateLimit) {
 			limits.Plain = numbers
 		}
 	}
@@ -90,29 +107,63 @@ func (v *Verdict) Limits() Limits {
 	return limits
 }
 
+// isShadow reports whether only shadow tiers limit a meter.
+func (v *Verdict) isShadow(meter string) bool {
+	if len(v.checks) <= 1 {
+		return v.Decision.Shadow
+	}
+	_, each := v.decisions()
+	return len(each) > 0 && !slices.ContainsFunc(each, func(d client.Decision) bool { return !d.Shadow && d.Meters[meter].Limit > 0 })
+}
+
 // lockedNumbers returns the plain numbers for a client that a Lockout blocks, in place of shown. The lockout's meter
 // is not among those that the request named, and its lock may outlast the limit that has denied the request.
 func (v *Verdict) lockedNumbers(shown Numbers) Numbers {
 	d := &v.Decision
 	limit := cmp.Or(d.Meters[d.DeniedBy].Limit, shown.Limit)
-	return Numbers{contract.RateLimit{Limit: limit, Reset: d.Reset}, d.ResetAt}
+	return Numbers{contract.RateLimit{Limit: limit, Reset: d.Reset}, d.ResetAt, false}
+}
+
+// Tightest combines the limits of two middlewares that have both allowed a request.
+func (l *Limits) Tightest(other Limits) Limits {
+	both := *l
+	if other.Plain.isTighterThan(&l.Plain) {
+		both.Plain, both.Requests = other.Plain, other.Requests
+	}
+	both.Meters = slices.Clone(l.Meters)
+	for _, m := range other.Meters {
+		if i := slices.IndexFunc(both.Meters, func(own MeterLimit) bool { return own.Name == m.Name }); i < 0 {
+			both.Meters = append(both.Meters, m)
+		} else if m.isTighterThan(&both.Meters[i].Numbers) {
+			both.Meters[i] = m
+		}
+	}
+	return both
 }
 
 // Set sets the headers in h, and returns the names of those about meters. Where an outer middleware
-// has set tighter numbers, they stay unless this limit denies the request. A limit that is absent or
-// unknown gets no headers.
+// has set tighter numbers, they stay unless this limit denies the request. A shadow tier's numbers
+// replace none. A limit that is absent or unknown gets no headers.
 func (l *Limits) Set(h http.Header, now time.Time) (meterHeaders []string) {
-	if l.Plain.Limit > 0 && (l.denied || !showsTighter(h, "X-Ratelimit-Remaining", "X-Ratelimit-Reset", l.Plain, now)) {
+	if l.Plain.Limit > 0 && (l.denied || l.Plain.replaces(h, "X-Ratelimit-Limit", "X-Ratelimit-Remaining", "X-Ratelimit-Reset", now)) {
 		l.Plain.Set(h, l.Plain.Origin(now))
 	}
 	for _, m := range l.Meters {
 		limit, remaining, reset := contract.MeterHeaders(m.Name)
-		if m.denies || !showsTighter(h, remaining, reset, m.Numbers, now) {
+		if m.denies || m.replaces(h, limit, remaining, reset, now) {
 			m.SetMeter(h, m.Name, m.Origin(now))
 		}
 		meterHeaders = append(meterHeaders, limit, remaining, reset)
 	}
 	return meterHeaders
+}
+
+// replaces reports whether l takes the place of what h has in the headers with these names.
+func (l *Numbers) replaces(h http.Header, limit, remaining, reset string, now time.Time) bool {
+	if l.Shadow {
+		return len(h[limit])+len(h[remaining])+len(h[reset]) == 0
+	}
+	return !showsTighter(h, remaining, reset, *l, now)
 }
 
 // showsTighter reports whether the headers with the names remaining and reset say that less is left

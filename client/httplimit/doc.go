@@ -18,7 +18,9 @@
 //
 // Every response has the header X-Request-Id. It also has X-RateLimit-Limit, X-RateLimit-Remaining and X-RateLimit-Reset
 // if the limiter has compared the request with a limit: [contract.Plain] says which limit they describe. So they are
-// missing in an outage, and if the key is rejected.
+// missing in an outage, and if the key is rejected. They include what the handler has reported with [SetCost], [SetMeter]
+// or [SettleUsage] before the response begins. The handler's own 429 doesn't get these three headers, and a dry run
+// leaves the handler's values alone.
 // A refusal is a JSON error, as package limiter/contract describes it, and has Retry-After if waiting helps.
 // A wait above 120 seconds also has X-Should-Retry: false. [Config].Refuse can write another body.
 // A gRPC or gRPC-Web call gets the error as a gRPC status, such as RESOURCE_EXHAUSTED.

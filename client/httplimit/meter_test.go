@@ -79,7 +79,7 @@ func TestSetMeterSettlesKeysWithoutMetersOfTheirOwn(t *testing.T) {
 		httplimit.SetMeter(r.Context(), "tokens", 10)
 		httplimit.SetMeter(r.Context(), "tokens", 70)
 	}), request(http.MethodGet))
-	wantMeter(t, w.Header(), "tokens", "100/700")
+	wantMeter(t, w.Header(), "tokens", "630/700")
 	wantMeter(t, w.Header(), "search", "8/9")
 	for key, want := range want {
 		d, err := c.Check(t.Context(), client.CheckRequest{Key: key, Cost: client.Cost(0)})
@@ -103,7 +103,7 @@ func TestNestedMiddlewaresShowTheTighterMeterAndSettleTheirOwn(t *testing.T) {
 	})
 	h = limited(t, c, taking("outer", both), limited(t, c, taking("inner", both), h.ServeHTTP).ServeHTTP)
 	w := serve(h, request(http.MethodPost))
-	wantMeter(t, w.Header(), "tokens", "100/700")
+	wantMeter(t, w.Header(), "tokens", "630/700")
 	wantMeter(t, w.Header(), "search", "2/3")
 	for key, want := range map[string][2]uint32{"outer": {70, 0}, "inner": {70, 0}, "innermost": {0, 2}} {
 		if got := [2]uint32{l.MeterUsed(key, "tokens"), l.MeterUsed(key, "images")}; got != want {

@@ -88,14 +88,14 @@ func (m *middleware) serve(out http.ResponseWriter, original *http.Request, next
 		r = EnsureRequestID(out, r)
 	}
 	defer copyParsed(original, r)
-	w := reply.NewWriter(out, r)
+	w := &response{Writer: *reply.NewWriter(out, r)}
 	w.KeepReadable()
 	defer w.CompleteHeaders() // for a handler that writes nothing
 	if err == nil && (key == "" || len(key) > maxKey || !utf8.ValidString(key)) {
 		err = contract.Error{Code: contract.InvalidAPIKey}
 	}
 	if err != nil {
-		m.refuseKey(w, r, err)
+		m.refuseKey(&w.Writer, r, err)
 		return
 	}
 	m.admit(limiterContext(original, r), w, r, next, m.classify(r, key, tier))
@@ -145,14 +145,13 @@ func (m *middleware) classify(r *http.Request, key, tier string) request {
 }
 
 // admit calls the limiter with ctx, sets the rate-limit headers, and then calls next or rejects the request.
-func (m *middleware) admit(ctx context.Context, w *reply.Writer, r *http.Request, next http.Handler, req request) {
+func (m *middleware) admit(ctx context.Context, w *response, r *http.Request, next http.Handler, req request) {
 	if req.model != nil && req.model.Deferred {
-		setHeaders(w, admit.Limits{})
-		m.refuse(w, r, contract.Error{Code: contract.InvalidRequest, Message: modelapi.DeferredMessage}, 0)
+		setRefusalHeaders(&w.Writer, admit.Limits{})
+		m.refuse(&w.Writer, r, contract.Error{Code: contract.InvalidRequest, Message: modelapi.DeferredMessage}, 0)
 		return
 	}
 	verdict, ticket := admit.Admit(ctx, m.limiter, req.Request)
-	setHeaders(w, verdict.Limits())
 	if verdict.WouldDeny != nil && m.WouldDeny != nil {
 		next = m.reporting(verdict.WouldDeny, next)
 	}
@@ -168,10 +167,14 @@ func (m *middleware) admit(ctx context.Context, w *reply.Writer, r *http.Request
 		if e.Code == contract.InternalError && verdict.Err != nil {
 			m.warn(r, "the limiter rejected the call with an error", withoutKey(verdict.Err, req.Key), "tier", tiersToLog(r, req.Tier, req.Also))
 		}
-		m.refuse(w, r, e, wait)
+		setRefusalHeaders(&w.Writer, verdict.Limits())
+		m.refuse(&w.Writer, r, e, wait)
 	case ticket != nil:
-		m.serveHolding(w, r, next, req, ticket)
+		s := &settlement{middleware: m, writer: &w.Writer, request: req, verdict: verdict, ticket: ticket, httpRequest: r, outer: settlementOf(r.Context())}
+		w.show(r, verdict.Limits(), s)
+		s.serve(next)
 	default:
+		w.show(r, verdict.Limits(), nil)
 		next.ServeHTTP(w.ForHandler(), r)
 	}
 }
@@ -196,24 +199,23 @@ func (m *middleware) reporting(denial *client.WouldDeny, next http.Handler) http
 	})
 }
 
-func setHeaders(w *reply.Writer, limits admit.Limits) {
+func setRefusalHeaders(w *reply.Writer, limits admit.Limits) {
 	w.KeepHeaders(limits.Set(w.Header(), time.Now()))
-	w.RestoreHeaders() // adds the CORS header now, because Gin's and Fiber's handlers don't write to w
 }
 
-// serveHolding has next serve a request that holds a slot or a reservation, and settles it when next
+// serve has next serve a request that holds a slot or a reservation, and settles it when next
 // calls Settle, returns or panics. That is before the end of a short response is sent, so a client
 // that then starts its next run finds the slot free.
-func (m *middleware) serveHolding(w *reply.Writer, r *http.Request, next http.Handler, req request, ticket *admit.Ticket) {
-	s := &settlement{middleware: m, writer: w, request: req, ticket: ticket, httpRequest: r, outer: settlementOf(r.Context())}
+func (s *settlement) serve(next http.Handler) {
+	r, ticket := s.httpRequest, s.ticket
 	ctx := context.WithValue(r.Context(), settlementContextKey{}, s)
-	if req.Run || ticket.Lease() != nil && !ticket.IsOnlyForCharge() {
+	if s.request.Run || ticket.Lease() != nil && !ticket.IsOnlyForCharge() {
 		ctx = context.WithValue(ctx, leaseContextKey{}, ticket.Lease())
 	}
 	inner, panicked := r.WithContext(ctx), true
 	defer copyParsed(r, inner)
 	defer func() { s.handlerEnded(panicked) }()
-	next.ServeHTTP(w.ForHandler(), inner)
+	next.ServeHTTP(s.writer.ForHandler(), inner)
 	panicked = false
 }
 

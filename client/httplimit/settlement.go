@@ -18,6 +18,7 @@ type settlement struct {
 	httpRequest *http.Request // as the middleware got it
 	outer       *settlement   // of an outer middleware, or nil
 	request     request
+	verdict     admit.Verdict
 	ticket      *admit.Ticket
 	calls       modelCalls
 
@@ -93,6 +94,18 @@ func (s *settlement) end(failed bool) {
 	if message, err := s.ticket.Settle(s.writer.HandlerStatus()); err != nil {
 		s.middleware.warn(s.httpRequest, message, err)
 	}
+}
+
+// limits returns the numbers for a response with this status, including what the handler has reported.
+func (s *settlement) limits(status int) admit.Limits {
+	if s.calls.isPending() {
+		return s.verdict.Limits()
+	}
+	if hasLeft(s.httpRequest) {
+		status = 0 // the client pays anyway
+	}
+	corrected := s.verdict.Corrected(status)
+	return corrected.Limits()
 }
 
 // warnIfLate logs that what a handler is reporting will not be counted, if that is so.

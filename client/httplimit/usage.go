@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 
 	"github.com/overten/sluice/client/admit"
@@ -35,7 +36,8 @@ func SettleUsage(ctx context.Context, meter string, res *http.Response) {
 		return
 	}
 	body.Answer = modelapi.ReadAnswer(res, body.modelRequest(res.Request), false)
-	body.noteAnswer()
+	body.isJSON = strings.Contains(res.Header.Get("Content-Type"), "json")
+	body.noteAnswer(false)
 	res.Body = body
 }
 
@@ -44,21 +46,25 @@ type usageBody struct {
 	*modelapi.Answer
 	meter       string
 	settlements []*settlement
+	isJSON      bool
 	noted       callUsage // what this call has added to the sum
 }
 
-func (b *usageBody) Read(p []byte) (int, error) {
-	defer b.noteAnswer()
+func (b *usageBody) Read(p []byte) (_ int, err error) {
+	defer func() { b.noteAnswer(err != nil) }()
 	return b.Answer.Read(p)
 }
 
-func (b *usageBody) noteAnswer() {
+func (b *usageBody) noteAnswer(hasEnded bool) {
 	tokens, source := b.Used()
 	call := callUsage{calls: 1, tokens: int64(tokens)}
 	if source == modelapi.Unknown {
 		call.unknown, call.tokens = 1, int64(b.Seen())
 	} else if source == modelapi.Reported && tokens > 0 {
 		call.reported = 1
+	}
+	if !hasEnded && (!b.isJSON || source != modelapi.Reported) { // a stream reports running totals
+		call.pending = 1
 	}
 	b.note(call)
 }
@@ -98,6 +104,7 @@ func (b *usageBody) modelRequest(sent *http.Request) modelapi.Request {
 type callUsage struct {
 	calls, tokens     int64
 	reported, unknown int64 // how many of the calls have usage, and how many are JSON without it
+	pending           int64 // how many may still use more
 }
 
 // modelCalls adds up the model calls of a request, which may run concurrently.
@@ -117,6 +124,7 @@ func (c *modelCalls) replace(ticket *admit.Ticket, meter string, before, now cal
 	sum.calls += now.calls - before.calls
 	sum.reported += now.reported - before.reported
 	sum.unknown += now.unknown - before.unknown
+	sum.pending += now.pending - before.pending
 	sum.tokens += now.tokens - before.tokens
 	c.sums[meter] = sum
 	tokens := uint32(min(sum.tokens, admit.MaxCost))
@@ -133,6 +141,18 @@ func (c *modelCalls) has(meter string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.sums[meter].calls > 0
+}
+
+// isPending reports whether the response of a model call is still being read.
+func (c *modelCalls) isPending() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, sum := range c.sums {
+		if sum.pending > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // countUnreported notes the tokens of a request of Config.Usage whose handler has reported none,

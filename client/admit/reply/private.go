@@ -39,6 +39,9 @@ func (w *Writer) CompleteHeaders() {
 }
 
 func (w *Writer) completeHeaders(status int) {
+	if w.reviewer != nil {
+		w.reviewer.ReviewHeaders(status)
+	}
 	w.RestoreHeaders()
 	if !w.privacy.enabled {
 		return

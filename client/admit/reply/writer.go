@@ -23,8 +23,11 @@ const (
 	resetField     = "X-Ratelimit-Reset"
 )
 
-// A field is a header, by its name in an http.Header, and its value.
-type field struct{ name, value string }
+// A field is a header, by its name in an http.Header, and its single value in the slice that the header had.
+type field struct {
+	name   string
+	values []string
+}
 
 // A Writer is the http.ResponseWriter of a request's handler. It makes sure that the final response has each header
 // of the contract once: a handler may remove them, as httputil.ReverseProxy does after an informational response, or
@@ -42,10 +45,18 @@ type Writer struct {
 	held      *heldResponse // nil: nothing is held back
 	shutdowns *Shutdowns
 
-	request *http.Request
-	cors    corsHeaders
-	privacy privacy
+	request  *http.Request
+	cors     corsHeaders
+	privacy  privacy
+	reviewer Reviewer
 }
+
+// A Reviewer may change the headers when the final response is about to begin, before they are restored.
+// It can be called more than once.
+type Reviewer interface{ ReviewHeaders(status int) }
+
+// ReviewWith sets the writer's Reviewer.
+func (w *Writer) ReviewWith(r Reviewer) { w.reviewer = r }
 
 // NewWriter returns the writer for the response to r.
 func NewWriter(w http.ResponseWriter, r *http.Request) *Writer {
@@ -78,13 +89,18 @@ func (w *Writer) KeepHeaders(meterHeaders []string) {
 		for _, name := range names {
 			if values := h[name]; len(values) > 0 {
 				w.required = slices.DeleteFunc(w.required, func(f field) bool { return f.name == name })
-				w.required = append(w.required, field{name, values[0]})
+				w.required = append(w.required, field{name, values[:1:1]})
 			}
 		}
 	}
 	if outer, ok := find[interface{ KeepHeaders([]string) }](w.ResponseWriter); ok {
 		outer.KeepHeaders(meterHeaders)
 	}
+}
+
+// ForgetHeaders undoes KeepHeaders for some headers, in this writer only.
+func (w *Writer) ForgetHeaders(names ...string) {
+	w.required = slices.DeleteFunc(w.required, func(f field) bool { return slices.Contains(names, f.name) })
 }
 
 // RestoreHeaders sets the contract's headers that are missing or there more than once. It does nothing once the final
@@ -97,7 +113,7 @@ func (w *Writer) RestoreHeaders() {
 	h := w.Header()
 	for _, f := range w.required {
 		if w.informed || len(h[f.name]) != 1 {
-			h[f.name] = []string{f.value}
+			h[f.name] = f.values
 		}
 	}
 	w.completeCORS(h)

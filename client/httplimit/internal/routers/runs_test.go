@@ -174,8 +174,26 @@ func TestReservedCostIsSettled(t *testing.T) {
 		})
 		rig.Limit(apiKey, 100)
 		rig.send()
-		if left := rig.send().Header.Get("X-Ratelimit-Remaining"); left != "43" || rig.log.String() != "" {
-			t.Errorf("%s units are left after costs of 7 and 50, and the log has %q", left, rig.log.String())
+		want := "86"
+		if !r.netHTTP {
+			want = "43" // Fiber has the headers from before the handler, with the second request's 50
+		}
+		if left := rig.send().Header.Get("X-Ratelimit-Remaining"); left != want || rig.log.String() != "" {
+			t.Errorf("%s units are left, want %s, and the log has %q", left, want, rig.log.String())
+		}
+	})
+}
+
+func TestTheHandlers429HasOnlyItsOwnLimit(t *testing.T) {
+	inEachRouter(t, func(t *testing.T, r router) {
+		rig := newRig(t, r, httplimit.Config{}, func(w http.ResponseWriter, _ *http.Request) error {
+			w.Header().Set("X-Ratelimit-Remaining", "0")
+			w.WriteHeader(http.StatusTooManyRequests)
+			return nil
+		})
+		h := rig.send().Header
+		if h.Get("X-Ratelimit-Remaining") != "0" || r.netHTTP && h.Get("X-Ratelimit-Reset") != "" {
+			t.Errorf("the headers are %v", h)
 		}
 	})
 }
