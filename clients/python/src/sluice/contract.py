@@ -158,13 +158,14 @@ def _subject_message(denial: Decision) -> str:
 
 
 def ietf_headers(decision: Decision) -> dict[str, str]:
-    """Returns the headers of draft-ietf-httpapi-ratelimit-headers-12, with an item for each window."""
+    """Returns the headers of draft-ietf-httpapi-ratelimit-headers-12, with an item for each window, also of meters."""
     policies, limits = [], []
     wait = suggested_wait(decision)
-    for w in decision.windows:
+    of_meters = ((f"{name}.", w) for name, meter in decision.meters.items() if meter.limit for w in meter.windows)
+    for prefix, w in [*(("", w) for w in decision.windows), *of_meters]:
         whole = w.per == int(w.per) and w.calendar != "calendar_month"  # months differ in length
         length = f"{int(w.per)}s" if whole else f"{round(w.per * 1000)}ms"
-        name = f'"{w.calendar or length}"'
+        name = f'"{prefix}{w.calendar or length}"'
         policies.append(f"{name};q={w.limit}" + (f";w={int(w.per)}" if whole else ""))
         # Retry-After must not end before the w of an item, so an item that takes longer has none.
         late = wait is not None and math.ceil(w.reset) > math.ceil(wait)
