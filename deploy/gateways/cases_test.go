@@ -11,6 +11,8 @@ var cases = []struct {
 }{
 	{"contract", followsContract},
 	{"API's answers are untouched", leavesAnswersAlone},
+	{"API's 429", addsNoLimitToTheAPIs429},
+	{"API's own limit", keepsTheLimitOfTheAPIs429},
 	{"long waits", stopsRetriesOfLongWaits},
 	{"private responses", keepsResponsesPrivate},
 

@@ -34,11 +34,22 @@ func followsContract(t *testing.T, g *gateway) {
 
 // What the API itself answers is not taken for a denial.
 func leavesAnswersAlone(t *testing.T, g *gateway) {
-	for _, status := range []int{401, 403, 429, 500, 503} {
+	for _, status := range []int{401, 403, 500, 503} {
 		a := g.send(t, "GET", fmt.Sprintf("/api/items?status=%d", status), newKey(), "")
 		a.wants(t, status, "Retry-After", "", "X-RateLimit-Remaining", "1")
 		a.received(t)
 	}
+}
+
+// A client that waits for X-RateLimit-Reset after the API's own 429 must not get the time of Sluice's limit.
+func addsNoLimitToTheAPIs429(t *testing.T, g *gateway) {
+	a := g.send(t, "GET", "/api/items?status=429", newKey(), "")
+	a.wants(t, 429, "Retry-After", "", "X-RateLimit-Remaining", "", "X-RateLimit-Reset", "")
+	a.received(t)
+}
+
+func keepsTheLimitOfTheAPIs429(t *testing.T, g *gateway) {
+	g.send(t, "GET", "/api/items?status=429", newKey(), "").wants(t, 429, "X-RateLimit-Limit", "999")
 }
 
 // Some SDKs sleep for any Retry-After, unless X-Should-Retry tells them not to.

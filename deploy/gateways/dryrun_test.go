@@ -16,6 +16,29 @@ import (
 
 const dryRunHeading = "# To log who a dry run (shadow: true) would have denied, uncomment "
 
+func startDryRunNode(t *testing.T) *server.Node {
+	return startNode(t, func(c *server.Config) {
+		c.Policy, _ = policy.Parse([]byte("tiers: {trial: {windows: [{limit: 10, per: 1m}], shadow: true}}\ndefault_tier: trial"))
+	})
+}
+
+// The edits are those of docs/gateway.md.
+func TestEnvoyCanKeepAnOldLimitersHeaders(t *testing.T) {
+	t.Parallel()
+	inBothVersions(t, []*program{envoy}, func(t *testing.T, p *program) {
+		node := startDryRunNode(t)
+		s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
+		s.edits = []edit{{
+			"[x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, ratelimit, ratelimit-policy]", "[]",
+			"  drop_limits_from_api_429(headers)\n", "\n",
+		}}
+		g := p.start(t, s)
+		for _, status := range []int{200, 429} {
+			g.send(t, "GET", fmt.Sprintf("/api/items?status=%d", status), newKey(), "").wants(t, status, "X-RateLimit-Limit", "999")
+		}
+	})
+}
+
 // With the lines that its files show, each gateway logs exactly the requests over the limit. Clients
 // neither see the mark nor can forge it.
 func TestDryRun(t *testing.T) {
@@ -52,9 +75,7 @@ func TestDryRun(t *testing.T) {
 					t.Errorf("%d requests are marked, want 7:\n%s", len(marks), g.log)
 				}
 			})
-			node := startNode(t, func(c *server.Config) {
-				c.Policy, _ = policy.Parse([]byte("tiers: {trial: {windows: [{limit: 10, per: 1m}], shadow: true}}\ndefault_tier: trial"))
-			})
+			node := startDryRunNode(t)
 			s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
 			s.edits = test.edits
 			g = test.start(t, s)

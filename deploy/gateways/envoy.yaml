@@ -190,6 +190,14 @@ static_resources:
                             end
                           end
 
+                          -- After the API's own 429, Sluice's numbers would make the client wait for the wrong limit.
+                          local function drop_limits_from_api_429(headers)
+                            if headers:get(":status") ~= "429" or not headers:get("x-envoy-upstream-service-time") then return end
+                            for _, name in ipairs({"x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset"}) do
+                              headers:remove(name)
+                            end
+                          end
+
                           -- Keeps a shared cache from serving the response to anybody else. A node has already
                           -- added to Cache-Control and Vary, unless Envoy has failed open.
                           local function make_private(headers)
@@ -206,7 +214,11 @@ static_resources:
 
                           function envoy_on_response(response)
                             local metadata = response:streamInfo():dynamicMetadata():get("sluice")
-                            if metadata and metadata.limited then set_grpc_status(response:headers()) end
+                            if metadata and metadata.limited then
+                              local headers = response:headers()
+                              set_grpc_status(headers)
+                              drop_limits_from_api_429(headers)
+                            end
                             if metadata and metadata.keyed then make_private(response:headers()) end
                             -- Scripts that may read a response (CORS) may also read its rate limit headers.
                             if metadata and metadata.browser then

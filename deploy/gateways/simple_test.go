@@ -51,6 +51,8 @@ func TestSimpleSetup(t *testing.T) {
 		for name, run := range map[string]func(*testing.T, *gateway){
 			"client's address":    passesClientAddress,
 			"API's errors":        leavesAnswersAlone,
+			"API's 429":           addsNoLimitToTheAPIs429,
+			"API's own limit":     keepsTheLimitOfTheAPIs429,
 			"two keys":            countsTheKeyThatTheAPIGets,
 			"nothing is repeated": repeatsNothing,
 			"host":                passesHost,
