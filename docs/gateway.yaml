@@ -50,6 +50,7 @@ policy: policy.yaml
 
 # Where clients send their API key. The default is the first two entries of this example:
 #     key_from: [bearer, {header: X-Api-Key}, basic, {scheme: Token}, {query: api_key}]
+# A key can also be in a route's variable, {path: key}, or in a form, {body: api_key}.
 # See "API keys" in sluice-gateway.md.
 
 # The prefixes that your API keys begin with. By default, a key can begin with anything,
@@ -145,6 +146,10 @@ routes:
   #     - {pattern: GET /v1/usage, show: usage}
   # Or show that in your own format:
   #     - {pattern: GET /v1/balance, respond: {body: '{"left": ${remaining}}'}}
+  # Charge 5 for each item in ?port=a,b,c:
+  #     - {pattern: GET /tides, cost: {query: port, count: items, times: 5}}
+  # Count what your API reports in a response header:
+  #     - {pattern: POST /translate, meters: {characters: {response_header: X-Characters}}}
   # Limit each item of each customer too, with the limits of the tier `item`:
   #     - {pattern: "PUT /items/{id}", also: [{tier: item, by: [customer, {path: id}]}]}
   # Restrict a route to certain tiers. The policy must have `keys` or `key_lookup`,

@@ -140,6 +140,17 @@ func TestRequestsWhoseItemsCannotBeCounted(t *testing.T) {
 	}
 }
 
+func TestUpstreamGetsTheTypeByWhichItemsWereCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := files(t, tidesPolicy, tidesRoutes)
+		got := recording(&s)
+		newRig(t, s).post(t, "/bulk", pro, `{"ports":1,"x":"&ports=a,b"}`, asJSON, header{"Connection", "content-type"})
+		if got.Header.Get("Content-Type") != asJSON.value {
+			t.Errorf("the upstream gets %v", got.Header)
+		}
+	})
+}
+
 func TestItemsOfAMeter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := echoRig(t, tidesRoutes)

@@ -72,7 +72,7 @@ type claimedText struct {
 }
 
 func (t *claimedText) Write(p []byte) (int, error) {
-	if t.text.Write(p); !t.claim.Resize(int64(t.text.Cap())) {
+	if t.text.Write(p); !t.claim.Resize(int64(t.text.Len())) {
 		return 0, errBodyEvicted
 	}
 	return len(p), nil

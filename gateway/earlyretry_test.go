@@ -38,6 +38,9 @@ func TestRetryAfterIsShortOnlyIfEstimatesAreInTheWay(t *testing.T) {
 		"settled costs":              {tier: quarter, first: "/login", ended: true, want: 899},
 		"runs with a fixed cost":     {tier: quarter, first: "/run", third: "/login", want: 899},
 		"runs with fixed meters":     {tier: exports, first: "/export", want: 899},
+		"a reported meter":           {tier: exports, first: "/pages", want: short},
+		"the cost next to it":        {tier: quarter, first: "/pages", want: 899},
+		"a fixed meter next to it":   {tier: exports, first: "/tokens", want: 899},
 		"the cost of AI requests":    {tier: "windows: [{limit: 4, per: 15m}]", first: chatPath, third: "/plain", want: 899},
 		"another limit that is full": {tier: "windows: [{limit: 2, per: 1h}], meters: {exports: [{limit: 2, per: 15m}]}", first: "/both", want: 899},
 	} {
@@ -86,6 +89,8 @@ func newEarlyRetryRig(t *testing.T, tier string, fast bool) *rig {
 		{Pattern: "POST /run", Run: true},
 		{Pattern: "POST /export", Run: true, Meters: export},
 		{Pattern: "POST /both", Cost: 1, CostFrom: reportedIn(costHeader), Meters: export},
+		{Pattern: "POST /pages", Meters: export, MetersFrom: map[string]route.Measure{"exports": reportedIn(costHeader)}},
+		{Pattern: "POST /tokens", Meters: map[string]uint32{"exports": 1, "tokens": 1}, MetersFrom: map[string]route.Measure{"tokens": reportedIn(costHeader)}},
 		{Pattern: "POST " + chatPath, Cost: 2, API: modelapi.OpenAI, Usage: "tokens"},
 		{Pattern: "POST /v1/models", API: modelapi.OpenAI},
 	}

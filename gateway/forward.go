@@ -156,6 +156,9 @@ func (f *forwarding) rewrite(pr *httputil.ProxyRequest) {
 		out.Del("Http2-Settings")
 	}
 	restoreItemHeaders(out, in, f.match.rule)
+	if f.in.body != nil { // the upstream must read it as the gateway has, even if Connection names the type
+		httptext.CopyHeader(out, in, "Content-Type")
+	}
 	forwardedHeaders(pr, f.in.rules.trusts(pr.In))
 	f.in.rules.restoreKeyHeaders(pr)
 	if f.out.conn.upload != nil {

@@ -34,6 +34,8 @@ routes:
   - {pattern: "/find/{key}/"}
   - {pattern: "/find/{term}/all"}
   - {pattern: /v1/maps/, cost: 2}
+  - {pattern: /v1/maps/tides, cost: 2}
+  - {pattern: "GET /v1/{key}/balance", respond: {body: "${used}"}, cost: 4}
   - {pattern: /v1/status, public: true}
   - {pattern: "/quota/{key}"}
   - {pattern: "/open/{key}/", public: true}
@@ -55,6 +57,8 @@ func TestKeyInAPathOrAForm(t *testing.T) {
 		{"GET /quota/" + dotted, "", "", 200, dotted, 1},
 		{"GET /v1/maps/north", harbor, "", 200, harbor, 2},
 		{"GET /v1/maps/export/", harbor, "", 200, harbor, 3},
+		{"GET /v1/maps/tides", harbor, "", 200, harbor, 5},
+		{"GET /v1/" + harbor + "/balance", "", "", 200, harbor, 4},
 		{"GET /v1/status", "", "", 200, harbor, 0},
 		{"GET /v1/" + harbor + "/tides", pro, "", 401, harbor, 0},
 		{"GET /v1/" + harbor + "/../" + pro + "/tides", "", "", 401, harbor, 0},

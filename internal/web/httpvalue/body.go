@@ -43,7 +43,8 @@ func ParseBody(h http.Header, text string) (Body, error) {
 	case b.isJSON && !isOneValue(text):
 		return Body{}, ErrMalformed
 	}
-	b.isForm = b.isForm || types == "" || types[0] == ';' || types[0] == ',' // Rack takes a body without a type for a form
+	// Rack takes a body without a type for a form.
+	b.isForm = b.isForm || h.Get("Content-Type") == "" || types == "" || types[0] == ';' || types[0] == ','
 	return b, nil
 }
 

@@ -30,6 +30,7 @@ tiers:
   - {pattern: GET /health, public: true, unlimited: true}
   - {pattern: POST /search, cost: 20}
   - {pattern: POST /chat, run: true, cost: 5, cost_header: X-Cost}
+  - {pattern: /tides, cost: {query: port, count: items, times: 5}, meters: {search: {response_header: X-Searches, reserve: 10}}}
   - {pattern: /v1/, meters: {search: 2}, api: openai, usage: tokens}
   - {pattern: /}
 `
@@ -41,6 +42,7 @@ tiers:
 		"GET /health nothing everybody " +
 		"POST /search 20 keys of pro " +
 		"POST /chat 5, then the value of X-Cost, and a run keys of all plans " +
+		"/tides 5 for each item of port;search=10 (then the value of X-Searches) keys of all plans " +
 		"/v1/ 1;search=2, plus the response's usage on tokens keys of all plans; no tokens limit for free, pro " +
 		"/ 1 keys of all plans " +
 		"the upstream's errors are forwarded, but the bodies of 5xx responses are replaced " +
