@@ -34,6 +34,7 @@
 //	unknown keys     visitor.go for public routes, wrongkey.go for 401
 //	no policy file   nopolicy.go, and policycheck.go for a policy that differs from the nodes'
 //	bodies           upload.go, and bodylimit.go for max_body
+//	values in bodies body.go reads them for keys, items and by, and bodybuffer.go holds them
 //	_method in forms form.go, revision.go
 //	headers          response.go, limitheaders.go, cors.go, forwarded.go
 //	usage route      usageroute.go, usagereport.go
