@@ -212,7 +212,7 @@ func (r *itemReader) value(a *Also, part Part, reading httpvalue.Request) (value
 	case ByRoute:
 		return a.Pattern, true
 	case ByPath:
-		reading.Path = []string{part.Variable.In(cmp.Or(a.path, r.request.URL.EscapedPath()))}
+		return part.canonical(part.Variable.In(cmp.Or(a.path, r.request.URL.EscapedPath()))), true
 	case ByHeader:
 		if strings.EqualFold(part.Name, "Host") { // net/http keeps it apart from the other headers
 			return part.canonical(strings.ToLower(r.request.Host)), true

@@ -7,8 +7,8 @@ import (
 	"github.com/overten/sluice/internal/web/httpvalue"
 )
 
-// valueIn returns the value of a part that has a name, or "" if there is none. It returns false if the value
-// is malformed, or if the request has several that contradict each other.
+// valueIn returns the value of a header, a parameter or a field, or "" if there is none. It returns false if
+// the value is malformed, or if the request has several that contradict each other.
 func (p Part) valueIn(req *httpvalue.Request) (value string, ok bool) {
 	places := []httpvalue.Place{httpvalue.Place(p.Kind), httpvalue.InQuery}
 	if p.Kind != ByBody { // many frameworks merge the query into the body's fields
