@@ -28,8 +28,6 @@ func (d routeDecoder) cost(m yamlfile.Mapping, r *route.Rule) {
 		r.MetersOnly = r.Cost == 0 && r.Respond == nil
 	}
 	switch {
-	case r.Respond != nil && !r.CostFrom.IsFixed():
-		d.Report(cost, "must be a number on a route with respond or show, because the gateway serves that route itself")
 	case header == "":
 	case !r.CostFrom.IsFixed():
 		d.Report(shorthand, "can be combined only with a number in cost: remove this field, or write cost: {response_header: NAME}")

@@ -25,7 +25,6 @@ func TestProblemsOfValuesHaveTheirLineAndFix(t *testing.T) {
 		cost("{response_header: X-A, reserve: 0}"):       "can be 0 only on a route with meters",
 		cost("{response_header: X-A}, cost_header: X-B"): "cost_header: can be combined only with a number",
 		cost("{response_header: X-A}, unlimited: true"):  "an unlimited route is not counted",
-		cost("{response_header: X-A}, respond: {}"):      "cost: must be a number on a route with respond",
 
 		"routes: [{pattern: /, meters: {calls: {response_header: X-A, reserve: 0}}}]": "meters.calls.reserve: must be from 1 to",
 		"routes: [{pattern: /, also: [{tier: item, by: [{response_header: X-A}]}]}]":  "the fields here are header, query, path, body",
