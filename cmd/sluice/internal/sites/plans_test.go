@@ -24,6 +24,10 @@ var plans = map[string]func(*site){
 	"monthly-plans": monthlyPlans,
 	"at-once":       atOnce,
 	"end-users":     endUsers,
+
+	"key-in-path":     keyInPath,
+	"own-error-codes": ownErrorCodes,
+	"reported-costs":  reportedCosts,
 }
 
 func TestPlans(t *testing.T) {

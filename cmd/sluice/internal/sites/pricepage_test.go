@@ -21,7 +21,7 @@ var (
 	// ruleField matches the fields that a rule's example must have too. It leaves out names that
 	// users choose, such as those of tiers and meters.
 	ruleField = regexp.MustCompile(`\b(burst|fixed|renews_on|time_zone|concurrent|max_body|any_key|organization|meters|` +
-		`key_from|anonymous|public|unlimited|run|cost|also|models|usage|charge|on_denial):`)
+		`key_from|anonymous|public|unlimited|run|cost|also|models|usage|charge|on_denial|responses|respond|count|response_header):`)
 )
 
 // Each rule of the page is added to the page's first two files, and must then enforce its heading.

@@ -1,6 +1,7 @@
 package sites
 
 import (
+	"fmt"
 	"net/http"
 	"time"
 )
@@ -116,6 +117,31 @@ var ruleTests = map[string]func(*site){
 		s.want(1, bearer("/", proKey), limited(1))
 		time.Sleep(time.Second)
 		s.want(1, bearer("/", proKey), passed)
+	},
+	"Each symbol in a request costs 2 credits": func(s *site) {
+		s.want(1, bearer("/quotes?symbol=A,B&symbol=C", freeKey), passed)
+		s.wantLimit(2, bearer("/quotes", freeKey), 60)
+	},
+	"60 requests a minute, and 500,000 characters a month": func(s *site) {
+		s.wantLimit(2, bearer("POST /translate", proKey, reportHeader, "X-Characters: 300000"), secondsUntil(january(32)))
+		s.wantLimit(58, bearer("/", proKey), 60)
+	},
+	"`Requests-Left` shows what is left of today, and you get 402 when that is 0": func(s *site) {
+		s.wantResponse(bearer("/", freeKey), 200, "", "Requests-Left", "99", "X-RateLimit-Limit", "")
+		s.wantLimit(9, bearer("/", freeKey), 60)
+		for range 9 {
+			time.Sleep(time.Minute)
+			s.use(freeKey, 10)
+		}
+		s.wantResponse(bearer("/", freeKey), 402, fmt.Sprintf(`{"error": "quota_exceeded", "limit": 100, "reset": %d}`, january(2).Unix()), "Requests-Left", "0")
+	},
+	"Call `/usage` to see what you have used": func(s *site) {
+		s.want(3, bearer("/", proKey), passed)
+		s.wantResponse(bearer("/usage", proKey), 200, `{"plan": "pro", "used": 3, "limit": 60}`)
+	},
+	"Put your key in the URL, as in `/v1/KEY/rates`": func(s *site) {
+		s.want(4, callOf("/v1/"+freeKey+"/rates"), passed)
+		s.wantLimit(6, bearer("/status", freeKey), 60)
 	},
 	"2 requests a second with bursts of 40, 1,000 an hour, and 5,000 credits a month": combinedRules,
 }

@@ -41,6 +41,7 @@ const (
 	statusHeader = "X-Test-Status"
 	sleepHeader  = "X-Test-Sleep"
 	tokensHeader = "X-Test-Tokens"
+	reportHeader = "X-Test-Report" // a header for the response, as in "X-Cost: 5"
 )
 
 func siteAPI(w http.ResponseWriter, r *http.Request) {
@@ -48,6 +49,9 @@ func siteAPI(w http.ResponseWriter, r *http.Request) {
 	sleep, _ := time.ParseDuration(r.Header.Get(sleepHeader))
 	time.Sleep(sleep)
 	status, _ := strconv.Atoi(r.Header.Get(statusHeader))
+	if name, value, ok := strings.Cut(r.Header.Get(reportHeader), ": "); ok {
+		w.Header().Set(name, value)
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(cmp.Or(status, http.StatusOK))
 	fmt.Fprintf(w, `{"usage": {"prompt_tokens": %s, "completion_tokens": 0}}`, cmp.Or(r.Header.Get(tokensHeader), "0"))
@@ -114,6 +118,13 @@ var passed = result{status: http.StatusOK}
 func limited(retryAfter int) result { return result{http.StatusTooManyRequests, retryAfter} }
 
 func (s *site) send(c call) result {
+	res, _ := s.exchange(c)
+	wait, _ := strconv.Atoi(res.Header.Get("Retry-After"))
+	return result{res.StatusCode, wait}
+}
+
+// exchange sends c, and returns the whole response.
+func (s *site) exchange(c call) (stacktest.Head, string) {
 	method, path, hasMethod := strings.Cut(c.target, " ")
 	if !hasMethod {
 		method, path = http.MethodGet, c.target
@@ -122,13 +133,26 @@ func (s *site) send(c call) result {
 	for i := 0; i < len(c.headers); i += 2 {
 		h.Set(c.headers[i], c.headers[i+1])
 	}
-	res, _, err := s.client.Do(context.Background(), method, s.gateways[s.sent.Add(1)%2]+path, h, strings.NewReader(c.body))
+	res, body, err := s.client.Do(context.Background(), method, s.gateways[s.sent.Add(1)%2]+path, h, strings.NewReader(c.body))
 	if err != nil {
 		s.T.Errorf("%v: %v", c, err)
-		return result{}
 	}
-	wait, _ := strconv.Atoi(res.Header.Get("Retry-After"))
-	return result{res.StatusCode, wait}
+	return res, string(body)
+}
+
+// wantResponse requires the status of the response to c, its body unless that is "", and headers, which
+// are given like those of a call. The value "" stands for no header.
+func (s *site) wantResponse(c call, status int, body string, headers ...string) {
+	s.T.Helper()
+	res, got := s.exchange(c)
+	if res.StatusCode != status || body != "" && got != body {
+		s.T.Fatalf("%v: got %d %s, want %d %s", c, res.StatusCode, got, status, body)
+	}
+	for pair := range slices.Chunk(headers, 2) {
+		if got := strings.Join(res.Header.Values(pair[0]), ", "); got != pair[1] {
+			s.T.Errorf("%v: %s is %q, want %q", c, pair[0], got, pair[1])
+		}
+	}
 }
 
 // want sends c so many times, one after the other, and requires this result each time.

@@ -1,6 +1,7 @@
 package stacktest
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -91,7 +92,7 @@ func (c HTTPClient) Do(ctx context.Context, method, url string, h http.Header, b
 		return Head{}, nil, err
 	}
 	req.Header = h
-	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Content-Type", cmp.Or(h.Get("Content-Type"), "application/json"))
 	res, err := c.RoundTrip(req)
 	if err != nil {
 		return Head{}, nil, err
