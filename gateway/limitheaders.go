@@ -24,8 +24,8 @@ type addedHeaders struct {
 type headerMerge struct {
 	own      http.Header // the client's
 	upstream http.Header // which is added to own later; nil if the response isn't the upstream's
-	// yields says that the upstream's own limiter decides, so that its headers win.
-	yields bool
+	limited  bool        // the upstream has responded with 429
+	yields   bool        // the upstream's own limiter decides, so its headers win
 }
 
 // claim reports whether the gateway may set the header with this key. If so, it removes the upstream's.
@@ -41,25 +41,16 @@ func (m *headerMerge) claim(key string) bool {
 // the response begins. upstream is the header of the upstream's response, or nil.
 func (out *responder) setHeaders(status int, upstream http.Header) {
 	rules, verdict := out.in.rules, out.correctedVerdict(status)
-	limited := upstream != nil && (out.call.upstreamStatus == http.StatusTooManyRequests || grpcreply.IsExhausted(upstream))
-	// With an upstream key, the upstream's limits are those of the operator's account.
-	merge := headerMerge{out.conn.Header(), upstream, (limited || out.isDryRun(&verdict)) && rules.UpstreamKey == ""}
 	limits := numbersToShow(rules, &out.match.caller, &verdict)
-
+	merge := headerMerge{own: out.conn.Header(), upstream: upstream}
+	if upstream != nil {
+		merge.limited = out.call.upstreamStatus == http.StatusTooManyRequests || grpcreply.IsExhausted(upstream)
+		// With an upstream key, the upstream's limits are those of the operator's account.
+		merge.yields = (merge.limited || out.isDryRun(&limits, &verdict)) && rules.UpstreamKey == ""
+	}
 	out.conn.added, out.conn.leavesLimits = addedHeaders{}, merge.yields || rules.leavesUpstreamLimits()
-	hasLimits := false
-	for name := range upstream {
-		if isLimitHeader(name) {
-			if hasLimits = out.conn.leavesLimits; !hasLimits {
-				delete(upstream, name)
-			}
-		}
-	}
-	// After the upstream's 429, a client must not wait for the reset of a limit that hasn't denied it.
-	if limits.Plain.Limit > 0 && !rules.templates.NoOwnHeaders && !hasLimits && (!limited || rules.AlwaysShowLimits) {
-		out.conn.added.plain = true
-		limits.Plain.Set(merge.own, limits.Plain.Origin(out.decided))
-	}
+
+	out.setPlainHeaders(&merge, &limits.Plain)
 	if out.decision.asked {
 		out.setMeterHeaders(&merge, limits, &verdict)
 	}
@@ -68,13 +59,34 @@ func (out *responder) setHeaders(status int, upstream http.Header) {
 	}
 }
 
-// isDryRun reports whether the limits that the response would show aren't enforced.
-func (out *responder) isDryRun(v *admit.Verdict) bool {
-	if v.Decided || out.errorCode != "" && out.call.upstreamStatus == 0 {
+// isDryRun reports whether the limit that the response would show isn't enforced.
+func (out *responder) isDryRun(limits *admit.Limits, v *admit.Verdict) bool {
+	switch tier := out.match.caller.Own().Tier; {
+	case limits.Plain.Limit > 0:
+		return limits.Plain.Shadow
+	case v.Decided:
 		return v.Decision.Shadow
+	default:
+		return tier != nil && tier.Shadow()
 	}
-	tier := out.match.caller.Own().Tier
-	return tier != nil && tier.Shadow()
+}
+
+// setPlainHeaders sets all of plainHeaders or none, so that a client never gets a mix of two limits.
+func (out *responder) setPlainHeaders(merge *headerMerge, numbers *admit.Numbers) {
+	for name := range merge.upstream {
+		switch {
+		case !isLimitHeader(name):
+		case out.conn.leavesLimits:
+			return
+		default:
+			delete(merge.upstream, name)
+		}
+	}
+	// After the upstream's 429, a client must not wait for the reset of a limit that hasn't denied it.
+	if rules := out.in.rules; numbers.Limit > 0 && !rules.templates.NoOwnHeaders && (!merge.limited || rules.AlwaysShowLimits) {
+		out.conn.added.plain = true
+		numbers.Set(merge.own, numbers.Origin(out.decided))
+	}
 }
 
 // leavesUpstreamLimits reports whether the upstream's X-RateLimit headers always reach the client.

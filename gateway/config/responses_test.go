@@ -45,7 +45,7 @@ func TestWrongTemplates(t *testing.T) {
 		"routes: [{pattern: /u, respond: {headers: {A: '${usage}'}}}]":         "allowed only in the body",
 		"routes: [{pattern: /u, respond: {}, meters: {calls: 1}}]":             "remove all other fields",
 		"routes: [{pattern: /u, respond: {}, cost_header: A}]":                 "remove all other fields",
-		"routes: [{pattern: /u, respond: {}, cost: {query: a, count: items}}]": "remove all other fields",
+		"routes: [{pattern: /u, respond: {}, cost: {query: a, count: items}}]": "must be a number on a route with respond",
 	} {
 		if _, err := loadRules(t, text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.100s: error %v, want %q", text, err, want)
