@@ -78,6 +78,7 @@ type denial struct {
 	graceUntil          time.Time
 	deniedAnswer
 	group AllGrant // the answer if it is about a group; decision then has only the shortest wait
+	units []Meters // of each request of the group, if a meter has denied it; else nil
 
 	outdated atomic.Bool   // the units of the key may have changed since: it is no longer valid, whatever validUntil says
 	probing  atomic.Bool   // a caller asks the limiter again

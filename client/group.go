@@ -177,11 +177,23 @@ func (d *denials) findGroup(g *group, now time.Time) *denial {
 	}
 	about := d.groupSubject(g)
 	for i := range g.checks {
-		if e := d.lookUp(g.checks[i].counted(), about, now); e != nil && !g.exceedsAMeter(e.group) {
+		if e := d.lookUp(g.checks[i].counted(), about, now); e != nil && g.isAnsweredBy(e) {
 			return e
 		}
 	}
 	return nil
+}
+
+// isAnsweredBy reports whether g gets the denial e, which has its subject.
+func (g *group) isAnsweredBy(e *denial) bool {
+	if e.units != nil {
+		return slices.EqualFunc(g.checks, e.units, func(r CheckRequest, units Meters) bool { return r.Meters == units }) && !g.hasMinimums()
+	}
+	return !g.exceedsAMeter(e.group)
+}
+
+func (g *group) hasMinimums() bool {
+	return slices.ContainsFunc(g.runs, func(r AcquireRequest) bool { return !r.MinMeters.isNone() })
 }
 
 // exceedsAMeter reports whether g needs more of a meter than its limit, according to an earlier
@@ -200,8 +212,9 @@ func (g *group) exceedsAMeter(earlier AllGrant) bool {
 	return false
 }
 
-// rememberGroup keeps answer for repeating if an empty request window causes its longest wait. The
-// call was sent at asked.
+// rememberGroup keeps answer for repeating if an empty request window causes its longest wait. If a
+// meter does, it keeps answer only for calls with the same units, and only if no open reservation
+// could make room. The call was sent at asked.
 func (d *denials) rememberGroup(g *group, answer AllGrant, asked time.Time) {
 	if d == nil || answer.Granted || !g.repeatable {
 		return
@@ -217,12 +230,16 @@ func (d *denials) rememberGroup(g *group, answer AllGrant, asked time.Time) {
 	}
 	denial := answer.Each[tightest].Decision
 	byWindows := denial.DeniedBy == "" || denial.DeniedBy == contract.Requests
-	if !denial.isRememberable() || denial.Remaining > 0 || !byWindows {
+	byMeter := !byWindows && denial.Meters[denial.DeniedBy].Reserved == 0 && !g.hasMinimums()
+	if !denial.isRememberable() || !byMeter && (!byWindows || denial.Remaining > 0) {
 		return
 	}
 	now := time.Now()
 	e := newDenial(d.hash(g.checks[tightest].counted()), d.groupSubject(g), Decision{RetryAfter: min(shortest, denial.RetryAfter)}, asked, now)
 	e.group = answer.aged(0)
+	for i := 0; byMeter && i < len(g.checks); i++ {
+		e.units = append(e.units, g.checks[i].Meters)
+	}
 	d.storeUnlessChanged(e, asked)
 }
 

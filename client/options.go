@@ -121,8 +121,9 @@ func WithLogger(l *slog.Logger) Option {
 //
 // Without this option the client remembers that a key has nothing left, and repeats that denial ([Decision].Cached) until a
 // unit is free. About once a second one call is sent to the limiter, so a flood on such a key costs the limiter one call a
-// second, whatever the number of callers. This applies to checks of the same tier that cost 1 or 0, and, if a request window
-// is empty, to CheckAll, runs and reservations. An Acquire that may join a run is always sent.
+// second, whatever the number of callers. This applies to checks of the same tier that cost 1 or 0. It applies to CheckAll,
+// runs and reservations if a request window is empty, or if a meter has denied the same units. An Acquire that may join a run
+// is always sent.
 //
 // If a call gets no decision, a remembered denial takes the place of the fail policy until its wait is over. It then covers
 // every request of the tier that needs at least as much of the same limit. Up to 65,536 denials are kept, by hashes of

@@ -369,13 +369,14 @@ func TestWindowsAreListedOnlyIfATemplateNeedsThem(t *testing.T) {
 func TestAFloodWithTemplatesCostsACallASecond(t *testing.T) {
 	const responses = "responses: [{when: {reason: rate_limited}, status: 402, body: '${used} of ${limit} until ${reset}, ${requests.calendar_day.used}'}]\n"
 	for name, test := range map[string]struct{ lines, path, body string }{
-		"plain":       {"", "/", fmt.Sprintf("8 of 8 until %d, 8", epoch+60)},
-		"meter":       {"", "/paid", fmt.Sprintf("3 of 3 until %d, 3", february)},
-		"also":        {"", "/port?p=1", fmt.Sprintf("1 of 1 until %d, 1", epoch+86400)},
-		"reservation": {"charge: {meters: [credits], statuses: [2xx]}", "/paid", fmt.Sprintf("3 of 3 until %d, 3", february)},
+		"plain":        {"", "/", fmt.Sprintf("8 of 8 until %d, 8", epoch+60)},
+		"meter":        {"", "/paid", fmt.Sprintf("3 of 3 until %d, 3", february)},
+		"also":         {"", "/port?p=1", fmt.Sprintf("1 of 1 until %d, 1", epoch+86400)},
+		"reservation":  {"charge: {meters: [credits], statuses: [2xx]}", "/paid", fmt.Sprintf("3 of 3 until %d, 3", february)},
+		"too few left": {"  - {pattern: /two, meters: {credits: {response_header: Cost, reserve: 2}}}", "/two", fmt.Sprintf("2 of 3 until %d, 1", february)},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
-			r, spy := spiedRig(t, responses+test.lines)
+			r, spy := spiedRig(t, test.lines+"\n"+responses)
 			for r.request(t, "GET", test.path, free, nil).status == 200 {
 				synctest.Wait()
 			}
