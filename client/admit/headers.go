@@ -80,8 +80,7 @@ func (v *Verdict) Limits() Limits {
 		limits.Requests = Numbers{contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}, d.ResetAt, d.Shadow}
 	}
 	limits.Plain = limits.Requests
-	enforced := contract.Plain{HasWindows: d.Limit > 0 && !d.Shadow, DeniedBy: d.DeniedBy}
-	shadow := contract.Plain{HasWindows: d.Limit > 0}
+	plain := contract.Plain{HasWindows: d.Limit > 0, Shadow: d.Shadow, DeniedBy: d.DeniedBy}
 	named := v.meters
 	for i := range v.checks {
 		named = named.And(v.checks[i].Meters)
@@ -93,11 +92,7 @@ func (v *Verdict) Limits() Limits {
 		}
 		numbers := Numbers{contract.RateLimit{Limit: state.Limit, Remaining: state.Remaining, Reset: state.Reset}, state.ResetAt, v.isShadow(name)}
 		limits.Meters = append(limits.Meters, MeterLimit{numbers, name, state.Reason != client.NotDenied})
-		plain, isEligible := &enforced, true
-		if numbers.Shadow {
-			plain, isEligible = &shadow, limits.Plain.Limit == 0 || limits.Plain.Shadow
-		}
-		if isEligible && plain.Prefers(name, units, numbers.RateLimit) {
+		if plain.Prefers(name, units, numbers.RateLimit, numbers.Shadow) {
 			limits.Plain = numbers
 		}
 	}

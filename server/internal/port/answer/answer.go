@@ -40,10 +40,10 @@ func PlainMeter(r *decide.Result) (shown *limiter.Meter) {
 	if len(r.Meters) == 0 {
 		return nil
 	}
-	plain := contract.Plain{HasWindows: r.Limit > 0, DeniedBy: r.DeniedBy()}
+	plain := contract.Plain{HasWindows: r.Limit > 0, Shadow: r.Shadow, DeniedBy: r.DeniedBy()}
 	for i := range r.Meters {
 		m := &r.Meters[i]
-		if plain.Prefers(m.Name, uint32(m.Cost), contract.RateLimit{Limit: m.Limit, Remaining: m.Remaining, Reset: m.Reset}) {
+		if plain.Prefers(m.Name, uint32(m.Cost), contract.RateLimit{Limit: m.Limit, Remaining: m.Remaining, Reset: m.Reset}, m.Shadow) {
 			shown = m
 		}
 	}
