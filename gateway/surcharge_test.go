@@ -15,7 +15,7 @@ models:
   plain: {input: 1, output: 10}
   m:
     {input: 1, cache_write: 2, output: 10, service_tier: {priority: 2, flex: 0.5}, speed: {fast: 6}, inference_geo: {us: 1.1},
-     cache_write_1h: 5, tools: {web_search: 1000, code_execution: 300}}
+     cache_write_1h: 5, tools: {web_search: 1000, code_execution: 300, image_generation: 700}}
 routes: [{pattern: /, api: openai, usage: credits, plain_usage: tokens}]`)
 	s.upstream = upstream
 	return newRig(t, s)
@@ -42,6 +42,7 @@ func TestSurchargesWithoutAPriceAreRejected(t *testing.T) {
 			`"inference_geo":"us"`:                            "inference_geo",
 			`"web_search_options":{}`:                         "tool web_search",
 			`"tools":[{"type":"file_search"}]`:                "tool file_search",
+			`"tools":[{"type":"image_generation"}]`:           "tool image_generation",
 			`"cache_control":{"ttl":"1h"}`:                    "cache_control",
 			searchTool:                                        "tool web_search",
 			cacheFor1h:                                        "cache_control",
@@ -96,6 +97,7 @@ func TestSurchargesAreCounted(t *testing.T) {
 		"searches in the output":  {searchTool + `,"speed":"fast"`, `{"output":[` + search + `,` + search + `],` + usage + `}`, 1200 + 2000},
 		"a failed search":         {searchTool, `{"content":[{"type":"web_search_tool_result","content":{"type":"web_search_tool_result_error"}}],` + usage + `}`, 200},
 		"code":                    {`"tools":[{"type":"code_execution_20250825"}]`, `{"content":[{"type":"bash_code_execution_tool_result"}],` + usage + `}`, 500},
+		"an image":                {`"tools":[{"type":"image_generation"}]`, `{"output":[{"type":"image_generation_call"}],` + usage + `}`, 900},
 		"a stream without totals": {searchTool, events(`{"type":"message_start","message":{`+usage+`}}`, result, result), 2200},
 		"a stream with totals": {searchTool, events(`{"type":"response.output_item.added","item":`+search+`}`,
 			`{"type":"response.output_item.done","item":`+search+`}`, `{"type":"response.completed","response":{"output":[`+search+`],`+usage+`}}`), 1200},
