@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/internal/upstream"
 	"github.com/overten/sluice/gateway/route"
 	"github.com/overten/sluice/internal/web/httptext"
@@ -40,13 +41,14 @@ type forwarding struct {
 	// These are zero unless the request is forwarded.
 	ctx            context.Context // of the call; context.Cause returns why it was ended
 	begun          time.Time
-	upstreamStatus int         // 0 until the upstream has responded
-	grpcFailed     bool        // the upstream has sent a gRPC status other than OK
-	connection     []string    // the header Connection of the upstream's response
-	endless        bool        // the response is a gRPC stream, which has no ceiling
-	brokeOff       bool        // the upstream broke off its response, or was too slow to finish it
-	uploadBroke    atomic.Bool // the client's body could not be read
-	connected      atomic.Bool // see delivery.reached
+	upstreamStatus int          // 0 until the upstream has responded
+	grpcFailed     bool         // the upstream has sent a gRPC status other than OK
+	connection     []string     // the header Connection of the upstream's response
+	endless        bool         // the response is a gRPC stream, which has no ceiling
+	brokeOff       bool         // the upstream broke off its response, or was too slow to finish it
+	echo           *apikey.Swap // see expectEcho
+	uploadBroke    atomic.Bool  // the client's body could not be read
+	connected      atomic.Bool  // see delivery.reached
 }
 
 // forward sends the request to the upstream and the response to the client. It returns when the
@@ -166,6 +168,7 @@ func (f *forwarding) rewrite(pr *httputil.ProxyRequest) {
 	}
 	if f.in.rules.UpstreamKey != "" {
 		f.in.rules.swapKey(pr.Out, &f.match.caller, f.match.rule.API)
+		f.expectEcho(pr.Out)
 	}
 	if cmp.Or(f.match.rule.Host, f.in.rules.defaultHost) == route.KeepHost {
 		pr.Out.Host = pr.In.Host

@@ -26,6 +26,7 @@ func (f *forwarding) receive(res *http.Response) error {
 	f.in.gateway.metrics.Answered(time.Since(f.begun))
 	f.progress()
 	f.bill.readAmounts(res.Header, f.match.rule)
+	f.swapEchoInHeader(res.Header)
 	f.hideAccount(res.Header)
 	if !f.replacesErrors() {
 		f.out.useUpstreamID(res.Header.Get(contract.HeaderRequestID))
@@ -52,6 +53,10 @@ func (f *forwarding) receive(res *http.Response) error {
 			f.noteBreak()
 			return err
 		}
+	}
+	if err := f.swapEchoInBody(res); err != nil {
+		f.brokeOff = true // the client gets nothing of it
+		return err
 	}
 	if f.match.inspector != nil && res.StatusCode < 300 {
 		f.match.inspector.watch(res, f.bill.ticket)
