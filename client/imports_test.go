@@ -20,6 +20,7 @@ var may = []string{
 	module + "client/admit/failopen",
 	module + "client/internal/counted",
 	module + "internal/web/httptext",
+	module + "internal/web/httpvalue", // the middleware reads keys as the gateway does
 	module + "limiter/keyname",
 	module + "client/admit/modelapi",
 	module + "proto/rpcerror",

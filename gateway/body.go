@@ -21,6 +21,9 @@ const (
 	maxKeyFields = 4 << 10
 )
 
+// The usual message blames the customer's tier.
+var errLargerThanBuffer = &contract.Error{Code: contract.PayloadTooLarge, Message: "The body of the request is larger than 1 MiB. Please send less at once."}
+
 // identify is the function identify, after reading any form that may have the key.
 func (x *exchange) identify(in *request) match {
 	e := x.readKeyForm()
@@ -71,20 +74,25 @@ func (x *exchange) readValues() {
 // maxBody is the caller's max_body, or 0.
 func (in *request) bufferBody(conn *response, owner string, maxBody int64) (httpvalue.Body, *contract.Error) {
 	r := in.http
+	tooLarge := &contract.Error{Code: contract.PayloadTooLarge}
 	if maxBody == 0 || maxBody > maxBufferedBody {
-		maxBody = maxBufferedBody
+		maxBody, tooLarge = maxBufferedBody, errLargerThanBuffer
 	}
 	switch {
 	case in.grpc != grpcreply.None: // the client of a stream may wait for a response before it ends the body
 		return httpvalue.Body{}, bodyRefusal(httpvalue.ErrFormat)
 	case r.ContentLength > maxBody:
-		return httpvalue.Body{}, &contract.Error{Code: contract.PayloadTooLarge}
+		return httpvalue.Body{}, tooLarge
 	}
 	in.body = newBodyBuffer(in.gateway.inspectors.memory, owner)
 	text, err := in.body.upload(http.MaxBytesReader(nil, r.Body, maxBody), http.NewResponseController(conn), in.rules.SyncCeiling)
 	if err != nil {
 		_ = in.body.Close()
-		return httpvalue.Body{}, in.abandonBody(conn, err)
+		e := in.abandonBody(conn, err)
+		if e.Code == contract.PayloadTooLarge {
+			e = tooLarge
+		}
+		return httpvalue.Body{}, e
 	}
 	r.Header.Del("Expect") // the client has been told to continue
 	r.Body = in.body

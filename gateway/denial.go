@@ -180,7 +180,9 @@ func (out *responder) deniedBy() *denial {
 			d.Reason = client.KeySuspended.String()
 		}
 	case contract.PayloadTooLarge:
-		if d.Reason = reasonBody; c.maxBody() > 0 {
+		if d.Reason = reasonBody; out.match.rejection == errLargerThanBuffer {
+			d.Limit = new(int64(maxBufferedBody))
+		} else if c.maxBody() > 0 {
 			d.Limit = new(c.maxBody())
 		}
 	case contract.ValidationError: // a prompt that can't pass even without a decision

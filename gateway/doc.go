@@ -14,7 +14,7 @@
 //	forward.go   sends the request to the upstream
 //	receive.go   checks the upstream's response, and copies its body
 //	settle.go    reports what the request used, before the client gets the end of the response
-//	respond.go   writes the headers about limits, and the gateway's own errors
+//	respond.go   writes the gateway's own errors, and limitheaders.go the headers about limits
 //	summary.go   counts and logs the request
 //
 // On a first reading, skip the branches that test api, inspector or grpc. A plain request has none.
@@ -36,11 +36,12 @@
 //	bodies           upload.go, and bodylimit.go for max_body
 //	values in bodies body.go reads them for keys, items and by, and bodybuffer.go holds them
 //	_method in forms form.go, revision.go
-//	headers          response.go, limitheaders.go, cors.go, forwarded.go
-//	usage route      usageroute.go, usagereport.go
+//	headers          response.go, cors.go, forwarded.go
+//	respond          respondroute.go, usagereader.go, usagereport.go
+//	templates        facts.go, and sample.go for sluice gateway check
 //	gRPC APIs        grpc.go
-//	upstream's key   upstreamkey.go, account.go
-//	errors           rejection.go, upstreamerror.go, and ceiling.go for the timeout
+//	upstream's key   upstreamkey.go, echoedkey.go, account.go
+//	errors           rejection.go, errorbody.go, upstreamerror.go, and ceiling.go for the timeout
 //	access log       accesslog.go, denial.go
 //	sluice status    report.go
 //
@@ -52,7 +53,8 @@
 // field could change its route: see revision.go.
 //
 // Every response has X-Request-Id. It has the X-RateLimit headers if the request was checked against a limit,
-// unless a shared cache may store it. The gateway's own errors have the contract's body, or a gRPC status.
+// unless a shared cache may store it, templates replace them or the upstream's own limiter decides. The
+// gateway's own errors have the contract's body or a template's, or a gRPC status.
 // [config.Config.ErrorsOn] says which of the upstream's errors are replaced with such a body.
 //
 // A run holds a lease while it is served. The upstream gets the lease's id in [LeaseHeader], and

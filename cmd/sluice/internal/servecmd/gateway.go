@@ -82,10 +82,11 @@ the route's entry. The field kind is fixed for a fixed window, and token_bucket 
 limit is the burst, and its window is how long it takes to fill. The reason is one of the denial
 reasons in docs/counting.md, in lowercase, or one of the gateway's own:
 
-  body_too_large       the tier's max_body
+  key_missing          the request has no API key
+  body_too_large       the tier's max_body, or the limit on a body that the gateway reads values from
   allowance_used_up    the fail-open allowance
   preflights_limited   the limit on CORS preflights
-  usage_reads_limited  the limit on calls to the usage route
+  usage_reads_limited  the limit on calls to usage routes
   uploads_limited      the memory for one key's unfinished prompts`
 
 // NewGateway returns the command `sluice gateway`. The gateway reports version in its metrics.

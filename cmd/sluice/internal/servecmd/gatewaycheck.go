@@ -25,7 +25,8 @@ func newGatewayCheck() *cobra.Command {
 		Short: "Validate a gateway's configuration and show its routes",
 		Long: `Check validates a gateway's configuration file and the policy that the file refers to. It shows what
 each route costs, which plans can use it, and which fields it inherits from other routes. It warns
-about each limit in the policy that no route uses. It doesn't call a node or your application.
+about each limit in the policy that no route uses, and prints a sample of each response template. It
+doesn't call a node or your application.
 
 If the configuration is invalid, check lists each problem with its line number and exits with 2.
 A file that is empty or has only comments is invalid. Check also fails if it can't read the token

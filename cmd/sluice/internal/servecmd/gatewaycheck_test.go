@@ -176,9 +176,22 @@ func TestGatewayCheckShowsWhereErrorsPass(t *testing.T) {
 		}
 		code, out, stderr := command(t, "", "gateway", "check", path)
 		_, rest, _ := strings.Cut(out, "the upstream's errors ")
+		rest, _, _ = strings.Cut(rest, "\nsample responses")
 		if got, _, _ := strings.Cut(rest, "fingerprint"); code != 0 || got != want {
 			t.Errorf("%q: exit code %d, %q, want %q\n%s", config, code, got, want, stderr)
 		}
+	}
+}
+
+func TestGatewayCheckPrintsSamples(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "gateway.yaml")
+	const config = `responses: [{when: {reason: key_missing}, status: 456, headers: {A: b}, body: "no\nkey"}]`
+	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const want = "\nresponses[0], for key_missing\n    456\n    A: b\n    Content-Type: text/plain; charset=utf-8\n    no\n    key\n\n"
+	if code, out, stderr := command(t, "", "gateway", "check", path); code != 0 || !strings.Contains(out, want) {
+		t.Errorf("exit code %d\n%s%s", code, out, stderr)
 	}
 }
 
