@@ -47,7 +47,7 @@ func (a *keyAnswer) build(c *Config, results []*decide.Result) *envoyv1.RateLimi
 	}
 	hideShadowLimits(resp.Statuses, results)
 	if strictest.Allowed {
-		resp.DynamicMetadata = wouldDenyMetadata(wouldDeny)
+		resp.DynamicMetadata = shadowMetadata(strictest.IsDryRun(), wouldDeny)
 	}
 	shown := withLongestWait(*strictest, results)
 	var denial contract.Error

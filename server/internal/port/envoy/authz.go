@@ -101,7 +101,7 @@ func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.Ch
 	return &envoyv1.CheckResponse{
 		Status:          &envoyv1.Status{Code: int32(codes.OK)},
 		OkResponse:      &envoyv1.OkResponse{Headers: headerOptions(toAPI), ResponseHeadersToAdd: options},
-		DynamicMetadata: wouldDenyMetadata(r.WouldDeny),
+		DynamicMetadata: shadowMetadata(r.IsDryRun(), r.WouldDeny),
 	}, nil
 }
 

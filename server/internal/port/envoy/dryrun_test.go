@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/server"
@@ -72,6 +73,23 @@ func TestDryRunLeavesTheAPIsHeadersAlone(t *testing.T) {
 		}
 		if actions["x-ratelimit-limit"] != want || actions["ratelimit"] != want || actions["x-request-id"] != corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD {
 			t.Errorf("%s: got %v, want %v for the limits", tier, actions, want)
+		}
+	}
+}
+
+func TestMetadataSaysWhetherAllLimitsAreADryRun(t *testing.T) {
+	r, trial := startWithDryRun(t), descriptor("api_key", "b", "tier", "trial")
+	for name, c := range map[string]struct {
+		metadata *structpb.Struct
+		want     bool
+	}{
+		"ext_authz, dry run":  {r.authorize(t, map[string]string{"tier": "trial"}, "x-api-key", "c").GetDynamicMetadata(), true},
+		"ext_authz, enforced": {r.authorize(t, nil, "x-api-key", "d").GetDynamicMetadata(), false},
+		"ratelimit, dry run":  {r.limit(t, 1, trial).GetDynamicMetadata(), true},
+		"ratelimit, both":     {r.limit(t, 1, trial, descriptor("api_key", "a")).GetDynamicMetadata(), false},
+	} {
+		if c.metadata.GetFields()["dry_run"].GetBoolValue() != c.want {
+			t.Errorf("%s: got %v, want dry_run to be %t", name, c.metadata, c.want)
 		}
 	}
 }

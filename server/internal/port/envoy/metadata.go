@@ -8,15 +8,23 @@ import (
 	"github.com/overten/sluice/server/internal/port/answer"
 )
 
-// wouldDenyMetadata returns the dynamic metadata for a would-be denial, or nil if w is nil. Envoy can
-// log metadata, and unlike a header no client can see or forge it.
+// shadowMetadata returns the dynamic metadata about shadow tiers, or nil if there is nothing to say.
+// dry_run tells Envoy to prefer the API's own rate limit headers, and would_deny is for its access log.
+// Unlike a header, metadata is something that no client can see or forge.
 //
-// Only shadow tiers cause this metadata. Rules with shadow_mode don't.
-func wouldDenyMetadata(w *decide.WouldDeny) *structpb.Struct {
-	if w == nil {
+// Rules with shadow_mode don't cause this metadata.
+func shadowMetadata(isDryRun bool, wouldDeny *decide.WouldDeny) *structpb.Struct {
+	if !isDryRun && wouldDeny == nil {
 		return nil
 	}
-	return &structpb.Struct{Fields: map[string]*structpb.Value{"would_deny": structpb.NewStringValue(answer.WouldDeny(w))}}
+	fields := map[string]*structpb.Value{}
+	if isDryRun {
+		fields["dry_run"] = structpb.NewBoolValue(true)
+	}
+	if wouldDeny != nil {
+		fields["would_deny"] = structpb.NewStringValue(answer.WouldDeny(wouldDeny))
+	}
+	return &structpb.Struct{Fields: fields}
 }
 
 // dynamicMetadata returns what Envoy shows to its other filters: the metadata of the rules that let the request pass, and the

@@ -38,6 +38,10 @@ const OverloadedHeader = "X-Sluice-Overloaded"
 // the proxy's access log, and not for its client. See [answer.WouldDeny] for the value.
 const WouldDenyHeader = "X-Sluice-Would-Deny"
 
+// DryRunHeader has the value 1 in a 200 response if all limits that it shows belong to shadow tiers.
+// It tells the proxy to prefer the API's own rate limit headers, and is not for the proxy's client.
+const DryRunHeader = "X-Sluice-Dry-Run"
+
 // defaultTTL is how long a lease lives if the query has no ttl.
 const defaultTTL = 30 * time.Second
 
@@ -101,6 +105,9 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	}
 	if result.Lease != nil {
 		w.Header().Set(LeaseHeader, result.Lease.ID)
+	}
+	if result.IsDryRun() {
+		w.Header().Set(DryRunHeader, "1")
 	}
 	if result.WouldDeny != nil {
 		w.Header().Set(WouldDenyHeader, answer.WouldDeny(result.WouldDeny))

@@ -40,6 +40,7 @@ paths:
             X-RateLimit-Remaining: {$ref: "#/components/headers/Remaining"}
             X-RateLimit-Reset: {$ref: "#/components/headers/Reset"}
             X-RateLimit-Lease: {schema: {type: string}, description: "The ID of the run's lease. The header is sent only with lease=1."}
+            X-Sluice-Dry-Run: {schema: {type: string, enum: ["1"]}, description: "Sent only if all limits in the response belong to a dry run. If your API then sends X-RateLimit-Limit, X-RateLimit-Remaining or X-RateLimit-Reset, give your client the API's headers and none of the node's three. Don't send this header to your client."}
             X-Sluice-Would-Deny: {schema: {type: string, example: "rate_limited;subject=organization;identity=2be1cf1bc10dd57ab060036955bad8dc;organization=org_17"}, description: "Sent only if the request passes because its tier is a dry run. The value has the reason, whose limit it was, and the identity of that key or organization. Log the header, but don't send it to your client."}
         "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Unauthorized"}
