@@ -38,6 +38,7 @@ type received struct {
 //	?hints               sends 103 Early Hints first
 //	?readable            allows every origin, with CORS headers
 //	?cacheable           lets all caches store the response
+//	?only=NAME           sends no X-RateLimit-Limit, but the header NAME with the value 0, if NAME isn't empty
 //	/api/hangup/...      takes the request, and closes the connection
 //	/api/events          sends an event at once, and another on request; with ?whole in no chunks, as simple servers do
 //	/api/socket          a WebSocket that echoes
@@ -87,6 +88,12 @@ func (a *api) echo(w http.ResponseWriter, r *http.Request) {
 	got := a.record(r)
 	if r.URL.Query().Has("hints") {
 		w.WriteHeader(http.StatusEarlyHints)
+	}
+	if r.URL.Query().Has("only") {
+		w.Header().Del("X-RateLimit-Limit")
+		if name := r.URL.Query().Get("only"); name != "" {
+			w.Header().Set(name, "0")
+		}
 	}
 	if r.URL.Query().Has("readable") {
 		w.Header().Set("Access-Control-Allow-Origin", "*")

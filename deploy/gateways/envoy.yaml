@@ -190,11 +190,17 @@ static_resources:
                             end
                           end
 
-                          -- After the API's own 429, Sluice's numbers would make the client wait for the wrong limit.
-                          local function drop_limits_from_api_429(headers)
-                            if headers:get(":status") ~= "429" or not headers:get("x-envoy-upstream-service-time") then return end
+                          -- The client gets the API's three X-RateLimit headers instead of Sluice's on the API's own
+                          -- 429, and during a dry run if the API sends any of them. sluice.api_limits has saved them.
+                          local function restore_api_limits(headers, metadata)
+                            local saved = metadata:get("sluice.api_limits")
+                            local authz, ratelimit = metadata:get("envoy.filters.http.ext_authz"), metadata:get("envoy.filters.http.ratelimit")
+                            local is_dry_run = authz and authz.dry_run or ratelimit and ratelimit.dry_run
+                            local is_api_429 = headers:get(":status") == "429" and headers:get("x-envoy-upstream-service-time")
+                            if not (is_api_429 or is_dry_run and saved) then return end
                             for _, name in ipairs({"x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset"}) do
                               headers:remove(name)
+                              if saved and saved[name] then headers:add(name, saved[name]) end
                             end
                           end
 
@@ -217,7 +223,7 @@ static_resources:
                             if metadata and metadata.limited then
                               local headers = response:headers()
                               set_grpc_status(headers)
-                              drop_limits_from_api_429(headers)
+                              restore_api_limits(headers, response:streamInfo():dynamicMetadata())
                             end
                             if metadata and metadata.keyed then make_private(response:headers()) end
                             -- Scripts that may read a response (CORS) may also read its rate limit headers.
@@ -356,6 +362,28 @@ static_resources:
                   #         initial_metadata: # retry only calls that no node has received, or they could count twice
                   #           - {key: x-envoy-retry-on, value: "connect-failure,refused-stream,reset-before-request"}
                   #           - {key: x-envoy-max-retries, value: "5"}
+
+                  # Takes the API's own rate limit headers out of its responses, so that the client gets no
+                  # duplicates, and saves them for sluice.select. Keep this filter below the one that calls
+                  # the nodes, so that it sees the response before Sluice's headers are added.
+                  - name: sluice.api_limits
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+                      default_source_code:
+                        inline_string: |
+                          function envoy_on_response(response)
+                            local headers, metadata = response:headers(), response:streamInfo():dynamicMetadata()
+                            local request = metadata:get("sluice")
+                            local is_from_api = headers:get("x-envoy-upstream-service-time") -- denials pass here too
+                            if not (request and request.limited and is_from_api) then return end
+                            for _, name in ipairs({"x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset"}) do
+                              local value = headers:get(name)
+                              if value then metadata:set("sluice.api_limits", name, value) end
+                              headers:remove(name)
+                            end
+                            headers:remove("ratelimit")
+                            headers:remove("ratelimit-policy")
+                          end
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
@@ -371,9 +399,6 @@ static_resources:
                             prefix: /
                             dynamic_metadata: [{filter: sluice, path: [{key: path}], value: {string_match: {safe_regex: {regex: "/api/runs[/.].*"}}}}]
                           route: {cluster: app, timeout: 0s}
-                          # Replace the API's versions of these headers, so that the client gets only the
-                          # node's values.
-                          response_headers_to_remove: &api_limits [x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, ratelimit, ratelimit-policy]
                           response_headers_to_add: &request_id
                             - {header: {key: x-request-id, value: "%REQ(x-request-id)%"}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}
                           typed_per_filter_config:
@@ -386,7 +411,6 @@ static_resources:
                         #     prefix: /
                         #     dynamic_metadata: [{filter: sluice, path: [{key: path}], value: {string_match: {safe_regex: {regex: "/api/reports[/.].*"}}}}]
                         #   route: {cluster: app, timeout: 0s}
-                        #   response_headers_to_remove: *api_limits
                         #   response_headers_to_add: *request_id
                         #   typed_per_filter_config:
                         #     envoy.filters.http.ext_authz:
@@ -394,7 +418,6 @@ static_resources:
                         #       check_settings: {context_extensions: {cost: "5"}}
                         # - match: {prefix: /api/partners/} # raises the limits, so only the exact spelling
                         #   route: {cluster: app, timeout: 0s}
-                        #   response_headers_to_remove: *api_limits
                         #   response_headers_to_add: *request_id
                         #   typed_per_filter_config:
                         #     envoy.filters.http.ext_authz:
@@ -402,13 +425,11 @@ static_resources:
                         #       check_settings: {context_extensions: {tier: enterprise}}
                         - match: {prefix: /api/}
                           route: {cluster: app, timeout: 0s} # no timeout, so that event streams can stay open
-                          response_headers_to_remove: *api_limits
                           response_headers_to_add: *request_id
                         # For a gRPC API, add its package to limited_prefixes, and uncomment the cluster
                         # grpc_app and this route:
                         # - match: {prefix: /shop., grpc: {}}
                         #   route: {cluster: grpc_app, timeout: 0s, idle_timeout: 0s} # so that streams can stay open
-                        #   response_headers_to_remove: *api_limits
                         #   response_headers_to_add: *request_id
   clusters:
     - name: sluice

@@ -34,10 +34,9 @@ var envoy = &program{
 		"max_tokens: 1000, tokens_per_fill: 1000,", "max_tokens: 30, tokens_per_fill: 4,",
 	},
 	cannot: map[string]string{
-		"pages":           "lists no pages",
-		"token":           "it calls the gRPC port",
-		"no token":        "it calls the gRPC port",
-		"API's own limit": "routes remove the API's headers before a filter sees the status",
+		"pages":    "lists no pages",
+		"token":    "it calls the gRPC port",
+		"no token": "it calls the gRPC port",
 	},
 }
 

@@ -69,6 +69,7 @@ func ignoresForgedHeaders(t *testing.T, g *gateway) {
 		"?token":           {"X-Sluice-Token", "the client's"},
 		"?lease=1&ttl=5s":  {"X-RateLimit-Lease", "the client's"},
 		"?deny_status=403": {"X-Sluice-Would-Deny", "the client's"},
+		"?dry-run":         {"X-Sluice-Dry-Run", "1"},
 		"?scoped=1":        {"X-Sluice-Scope", "other"},
 		"?idempotent":      choosesKey,
 	} {
@@ -111,6 +112,14 @@ func TestForwardAuthFailsClosed(t *testing.T) {
 				t.Errorf("%s: got %d %q", name, a.status, a.body)
 			}
 		}
+	})
+}
+
+func TestForwardAuthHidesADryRunFromClients(t *testing.T) {
+	t.Parallel()
+	inBothVersions(t, snippetPrograms(t), func(t *testing.T, p *program) {
+		g := p.start(t, before("", startDryRunNode(t).HTTPAddr(), startAPI(t).at))
+		g.send(t, "GET", "/api/items", newKey(), "").wants(t, 200, "X-Sluice-Dry-Run", "", "X-RateLimit-Limit", "999")
 	})
 }
 

@@ -29,6 +29,7 @@ static_resources:
                       users: {filename: {{.Root}}/passwords}
 {{if .Sample}}
                   {{copy "envoy.yaml" "- name: envoy.filters.http.ext_authz" "# Alternative 1"}}
+                  {{copy "envoy.yaml" "- name: sluice.api_limits" "- name: envoy.filters.http.router"}}
 {{end}}
                   - name: router
                     typed_config: {"@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router}
