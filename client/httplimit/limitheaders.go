@@ -25,6 +25,7 @@ type response struct {
 	settlement *settlement  // nil: the counts can't change
 	shownAt    time.Time
 	headers    []limitHeader // those that this middleware has set
+	replaced   http.Header   // the rate-limit headers that the application had set before, or nil
 	room       [3]limitHeader
 	context    responseContext
 }
@@ -46,47 +47,47 @@ func (c *responseContext) Value(key any) any {
 
 // A limitHeader is a header that the middleware has set.
 type limitHeader struct {
-	name     string
-	values   []string // the slice in the http.Header
-	replaced []string // what the application had set before
+	name  string
+	value *string // points into the slice in the http.Header
 }
 
 // isIn reports whether h still has the middleware's value. It compares addresses, because the
 // application's own limiter may well report the same number.
-func (l *limitHeader) isIn(h http.Header) bool {
+func (l limitHeader) isIn(h http.Header) bool {
 	values := h[l.name]
-	return len(values) == 1 && &values[0] == &l.values[0]
+	return len(values) == 1 && &values[0] == l.value
 }
 
-// ofApplication returns the values that the application has set, before or after the middleware.
-func (l *limitHeader) ofApplication(h http.Header) []string {
+// ofApplication returns the values of l that the application has set, before or after the middleware.
+func (w *response) ofApplication(h http.Header, l limitHeader) []string {
 	switch values := h[l.name]; {
 	case l.isIn(h):
-		return l.replaced
-	case len(values) > 1 && values[0] == l.values[0]: // httputil.ReverseProxy appends the upstream's
+		return w.replaced[l.name]
+	case len(values) > 1 && values[0] == *l.value: // httputil.ReverseProxy appends the upstream's
 		return values[1:]
 	default:
 		return values
 	}
 }
 
-// withdraw leaves only the application's values in h.
-func (l *limitHeader) withdraw(h http.Header) {
-	if values := l.ofApplication(h); len(values) > 0 {
+// withdraw leaves only the application's values of l in h.
+func (w *response) withdraw(h http.Header, l limitHeader) {
+	if values := w.ofApplication(h, l); len(values) > 0 {
 		h[l.name] = values
 	} else {
 		delete(h, l.name)
 	}
 }
 
-// show sets the headers of a request that may pass. s is nil if the request holds no lease.
-func (w *response) show(r *http.Request, limits admit.Limits, s *settlement) {
-	w.outer, _ = r.Context().Value(responseContextKey{}).(*response)
+// show sets the headers of a request that may pass, and returns the context for its handler. s is nil
+// if the request holds no lease.
+func (w *response) show(ctx context.Context, limits admit.Limits, s *settlement) context.Context {
+	w.outer, _ = ctx.Value(responseContextKey{}).(*response)
 	w.limits, w.settlement, w.shownAt = limits, s, time.Now()
 	h := w.Header()
 	if w.outer != nil {
 		for _, l := range w.outer.headers {
-			l.withdraw(h)
+			w.outer.withdraw(h, l)
 		}
 	}
 	limits, _ = w.tightest(0)
@@ -94,19 +95,22 @@ func (w *response) show(r *http.Request, limits admit.Limits, s *settlement) {
 	w.KeepHeaders(meterHeaders)
 	w.RestoreHeaders() // adds the CORS header now, because Gin's and Fiber's handlers don't write to w
 	w.ReviewWith(w)
-	w.context = responseContext{r.Context(), w}
-	*r = *r.WithContext(&w.context) // r is a copy already
+	w.context = responseContext{ctx, w}
+	return &w.context
 }
 
 // set sets and notes the headers of limits, and returns the names of those about meters.
 func (w *response) set(h http.Header, limits *admit.Limits) (meterHeaders []string) {
-	earlier := limitHeadersIn(h)
+	w.replaced = limitHeadersIn(h)
 	meterHeaders = limits.Set(h, w.shownAt)
 	w.headers = w.room[:0]
 	for _, names := range [...][]string{plainHeaders, meterHeaders} {
 		for _, name := range names {
-			l := limitHeader{name, h[name], earlier[name]}
-			if len(l.values) > 0 && !l.isIn(earlier) {
+			values := h[name]
+			if len(values) == 0 {
+				continue
+			}
+			if l := (limitHeader{name, &values[0]}); !l.isIn(w.replaced) {
 				w.headers = append(w.headers, l)
 			}
 		}
@@ -157,7 +161,7 @@ func (w *response) ReviewHeaders(status int) {
 
 func (w *response) isSetByApplication(name string) bool {
 	if i := slices.IndexFunc(w.headers, func(l limitHeader) bool { return l.name == name }); i >= 0 {
-		return len(w.headers[i].ofApplication(w.Header())) > 0
+		return len(w.ofApplication(w.Header(), w.headers[i])) > 0
 	}
 	return len(w.Header()[name]) > 0
 }
@@ -166,8 +170,8 @@ func (w *response) isSetByApplication(name string) bool {
 func (w *response) yield(h http.Header, status int) {
 	w.ForgetHeaders(plainHeaders...)
 	for _, l := range w.headers {
-		if slices.Contains(plainHeaders, l.name) || status == http.StatusTooManyRequests && len(l.ofApplication(h)) > 0 {
-			l.withdraw(h)
+		if slices.Contains(plainHeaders, l.name) || status == http.StatusTooManyRequests && len(w.ofApplication(h, l)) > 0 {
+			w.withdraw(h, l)
 			w.ForgetHeaders(l.name)
 		}
 	}
@@ -178,8 +182,8 @@ func (w *response) correct(h http.Header, limits *admit.Limits) {
 	corrected := http.Header{}
 	limits.Set(corrected, w.shownAt)
 	for _, l := range w.headers {
-		if l.isIn(h) {
-			copy(l.values, corrected[l.name])
+		if values := corrected[l.name]; len(values) > 0 && l.isIn(h) {
+			*l.value = values[0]
 		}
 	}
 }

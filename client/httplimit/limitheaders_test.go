@@ -3,6 +3,7 @@ package httplimit_test
 import (
 	"context"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -72,6 +73,25 @@ func TestNestedMiddlewaresPreferAnEnforcedLimit(t *testing.T) {
 	wantShown(t, nested(t, nil, shadow, enforced), "99/100, tokens 99/100, reset")
 	wantShown(t, nested(t, nil, shadow, fixedLimit{limit: 100}, fixedLimit{limit: 50}), "49/50, tokens 49/50, reset")
 	wantShown(t, nested(t, nil, fixedLimit{limit: 9, shadow: true}, shadow), "2/3, tokens 2/3, reset")
+}
+
+func TestTheCallersRequestIsUnchanged(t *testing.T) {
+	unchanged := func(next http.Handler) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			ctx, header := r.Context(), r.Header.Clone()
+			if next.ServeHTTP(w, r); r.Context() != ctx || !maps.EqualFunc(r.Header, header, slices.Equal) {
+				t.Errorf("the request now has the context %v and the headers %v", r.Context(), r.Header)
+			}
+		}
+	}
+	api := unchanged(nested(t, unchanged(reservingAPI(t, 1000, nil)), enforced))
+	for _, id := range []string{"", apiKey} { // an ID that reveals the key is replaced
+		r := request(http.MethodGet)
+		r.Header.Set(contract.HeaderRequestID, id)
+		if w := serve(api, r); w.Code != http.StatusNoContent {
+			t.Errorf("got %d %s", w.Code, w.Body)
+		}
+	}
 }
 
 // applications returns the ways in which an application behind the limits can respond with a status and headers.

@@ -145,6 +145,7 @@ func (m *middleware) classify(r *http.Request, key, tier string) request {
 }
 
 // admit calls the limiter with ctx, sets the rate-limit headers, and then calls next or rejects the request.
+// It changes r in place to save an allocation, so r must be the copy that EnsureRequestID has made.
 func (m *middleware) admit(ctx context.Context, w *response, r *http.Request, next http.Handler, req request) {
 	if req.model != nil && req.model.Deferred {
 		setRefusalHeaders(&w.Writer, admit.Limits{})
@@ -159,8 +160,9 @@ func (m *middleware) admit(ctx context.Context, w *response, r *http.Request, ne
 	if !refused && (!req.countsOnlyAddresses() || len(contract.Credentials(r.Header)) > 0) {
 		w.KeepPrivate(m.vary)
 	}
+	handlerCtx := r.Context()
 	if !refused && verdict.Decided && req.Cost > 0 {
-		*r = *r.WithContext(m.withCount(r.Context(), &req)) // r is a copy already
+		handlerCtx = m.withCount(handlerCtx, &req)
 	}
 	switch {
 	case refused:
@@ -171,10 +173,10 @@ func (m *middleware) admit(ctx context.Context, w *response, r *http.Request, ne
 		m.refuse(&w.Writer, r, e, wait)
 	case ticket != nil:
 		s := &settlement{middleware: m, writer: &w.Writer, request: req, verdict: verdict, ticket: ticket, httpRequest: r, outer: settlementOf(r.Context())}
-		w.show(r, verdict.Limits(), s)
+		*r = *r.WithContext(w.show(handlerCtx, verdict.Limits(), s))
 		s.serve(next)
 	default:
-		w.show(r, verdict.Limits(), nil)
+		*r = *r.WithContext(w.show(handlerCtx, verdict.Limits(), nil))
 		next.ServeHTTP(w.ForHandler(), r)
 	}
 }

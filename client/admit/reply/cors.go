@@ -18,33 +18,41 @@ const (
 const Exposed = contract.HeaderLimit + ", " + contract.HeaderRemaining + ", " + contract.HeaderReset + ", " +
 	contract.HeaderRetryAfter + ", " + contract.HeaderRequestID + ", " + contract.HeaderShouldRetry
 
-// corsHeaders has the values that an outer CORS middleware set before the request was checked.
+// corsHeaders is the state of KeepReadable. Its pointers stay nil unless a response allows an origin,
+// so that other requests don't pay for the memory.
 type corsHeaders struct {
-	enabled                           bool
-	origin, credentials, expose, vary []string
-	room                              [5]string // for Access-Control-Expose-Headers: the API's list, Exposed and one meter
+	enabled bool
+	outer   *outerCORS
+	room    *[5]string // for Access-Control-Expose-Headers: the API's list, Exposed and one meter
 }
+
+// outerCORS has the values that an outer CORS middleware set before the request was checked.
+type outerCORS struct{ origin, credentials, expose, vary []string }
 
 // KeepReadable makes the rate limit headers readable for the origin that the final response allows,
 // if there is one. Call it before the handler runs.
 func (w *Writer) KeepReadable() {
-	h := w.Header()
-	w.cors = corsHeaders{
-		enabled: true, origin: h[allowOrigin], credentials: h[allowCredentials], expose: h[exposeHeaders], vary: h["Vary"],
+	w.cors = corsHeaders{enabled: true}
+	if h := w.Header(); len(h[allowOrigin]) > 0 {
+		w.cors.outer = &outerCORS{origin: h[allowOrigin], credentials: h[allowCredentials], expose: h[exposeHeaders], vary: h["Vary"]}
 	}
 }
 
 func (w *Writer) completeCORS(h http.Header) {
 	c := &w.cors
-	if w.informed && len(c.origin) > 0 && len(h[allowOrigin]) == 0 {
+	if outer := c.outer; w.informed && outer != nil && len(h[allowOrigin]) == 0 {
 		// httputil.ReverseProxy clears all headers after an informational response.
-		h[allowOrigin], h[allowCredentials] = c.origin, c.credentials
-		h[exposeHeaders], h["Vary"] = slices.Concat(c.expose, h[exposeHeaders]), slices.Concat(c.vary, h["Vary"])
+		h[allowOrigin], h[allowCredentials] = outer.origin, outer.credentials
+		h[exposeHeaders], h["Vary"] = slices.Concat(outer.expose, h[exposeHeaders]), slices.Concat(outer.vary, h["Vary"])
 	}
 	if !c.enabled || len(h[allowOrigin]) == 0 {
 		return
 	}
-	values := append(c.room[:0], h[exposeHeaders]...)
+	if c.room == nil {
+		c.room = new([5]string)
+	}
+	values := c.room[:0]
+	values = append(values, h[exposeHeaders]...)
 	if !slices.Contains(values, Exposed) {
 		values = append(values, Exposed)
 	}

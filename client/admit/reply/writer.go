@@ -26,7 +26,7 @@ const (
 // A field is a header, by its name in an http.Header, and its single value in the slice that the header had.
 type field struct {
 	name   string
-	values []string
+	values *[1]string
 }
 
 // A Writer is the http.ResponseWriter of a request's handler. It makes sure that the final response has each header
@@ -89,7 +89,7 @@ func (w *Writer) KeepHeaders(meterHeaders []string) {
 		for _, name := range names {
 			if values := h[name]; len(values) > 0 {
 				w.required = slices.DeleteFunc(w.required, func(f field) bool { return f.name == name })
-				w.required = append(w.required, field{name, values[:1:1]})
+				w.required = append(w.required, field{name, (*[1]string)(values)})
 			}
 		}
 	}
@@ -113,7 +113,7 @@ func (w *Writer) RestoreHeaders() {
 	h := w.Header()
 	for _, f := range w.required {
 		if w.informed || len(h[f.name]) != 1 {
-			h[f.name] = f.values
+			h[f.name] = f.values[:]
 		}
 	}
 	w.completeCORS(h)
