@@ -53,6 +53,10 @@ func (out *responder) facts(status int) template.Facts {
 func (out *responder) factsOf(v *admit.Verdict, room []template.Window) template.Facts {
 	c := &out.match.caller
 	facts := template.Facts{Cause: template.Cause{Error: out.errorCode}, Now: out.decided}
+	// The limits on wrong keys and on preflights must not get the response for a customer's used-up quota.
+	if c.judgedByAddress && !out.decision.asked && facts.Error == contract.RateLimitExceeded {
+		return facts
+	}
 	if d := out.deniedBy(); d != nil {
 		facts.Reason, facts.Meter, facts.Window, facts.Also = d.Reason, d.Meter, d.per, d.Tier
 	}

@@ -24,13 +24,15 @@ type addedHeaders struct {
 type headerMerge struct {
 	own      http.Header // the client's
 	upstream http.Header // which is added to own later; nil if the response isn't the upstream's
-	limited  bool        // the upstream has responded with 429
 	yields   bool        // the upstream's own limiter decides, so its headers win
+	// withholdsPlain says that the gateway sets none of plainHeaders. A client must not get a mix of two
+	// limits, or wait for the reset of a limit that hasn't denied it.
+	withholdsPlain bool
 }
 
 // claim reports whether the gateway may set the header with this key. If so, it removes the upstream's.
 func (m *headerMerge) claim(key string) bool {
-	if m.yields && m.upstream[key] != nil {
+	if m.yields && m.upstream[key] != nil || m.withholdsPlain && isLimitHeader(key) {
 		return false
 	}
 	delete(m.upstream, key)
@@ -44,9 +46,10 @@ func (out *responder) setHeaders(status int, upstream http.Header) {
 	limits := numbersToShow(rules, &out.match.caller, &verdict)
 	merge := headerMerge{own: out.conn.Header(), upstream: upstream}
 	if upstream != nil {
-		merge.limited = out.call.upstreamStatus == http.StatusTooManyRequests || grpcreply.IsExhausted(upstream)
+		limited := out.call.upstreamStatus == http.StatusTooManyRequests || grpcreply.IsExhausted(upstream)
 		// With an upstream key, the upstream's limits are those of the operator's account.
-		merge.yields = (merge.limited || out.isDryRun(&limits, &verdict)) && rules.UpstreamKey == ""
+		merge.yields = (limited || out.isDryRun(&limits, &verdict)) && rules.UpstreamKey == ""
+		merge.withholdsPlain = limited && !rules.AlwaysShowLimits || merge.yields && hasLimitHeader(upstream)
 	}
 	out.conn.added, out.conn.leavesLimits = addedHeaders{}, merge.yields || rules.leavesUpstreamLimits()
 
@@ -71,19 +74,12 @@ func (out *responder) isDryRun(limits *admit.Limits, v *admit.Verdict) bool {
 	}
 }
 
-// setPlainHeaders sets all of plainHeaders or none, so that a client never gets a mix of two limits.
+// setPlainHeaders sets plainHeaders, in place of the upstream's.
 func (out *responder) setPlainHeaders(merge *headerMerge, numbers *admit.Numbers) {
-	for name := range merge.upstream {
-		switch {
-		case !isLimitHeader(name):
-		case out.conn.leavesLimits:
-			return
-		default:
-			delete(merge.upstream, name)
-		}
+	if !out.conn.leavesLimits {
+		removeLimitHeaders(merge.upstream)
 	}
-	// After the upstream's 429, a client must not wait for the reset of a limit that hasn't denied it.
-	if rules := out.in.rules; numbers.Limit > 0 && !rules.templates.NoOwnHeaders && (!merge.limited || rules.AlwaysShowLimits) {
+	if numbers.Limit > 0 && !out.in.rules.templates.NoOwnHeaders && !merge.withholdsPlain {
 		out.conn.added.plain = true
 		numbers.Set(merge.own, numbers.Origin(out.decided))
 	}
@@ -95,6 +91,14 @@ func (r *rules) leavesUpstreamLimits() bool { return r.templates.NoOwnHeaders &&
 // isLimitHeader reports whether name is one of plainHeaders, in any spelling.
 func isLimitHeader(name string) bool {
 	return slices.ContainsFunc(plainHeaders, func(plain string) bool { return httptext.SameName(name, plain) })
+}
+
+func hasLimitHeader(h http.Header) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(h)), isLimitHeader)
+}
+
+func removeLimitHeaders(h http.Header) {
+	maps.DeleteFunc(h, func(name string, _ []string) bool { return isLimitHeader(name) })
 }
 
 var plainHeaders = []string{contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset}

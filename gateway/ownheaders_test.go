@@ -37,6 +37,7 @@ keys:
 	const (
 		routes    = "routes: [{pattern: /, meters: {calls: 1}}, {pattern: /also, also: [{tier: stricter, by: [customer]}]}, {pattern: /free, unlimited: true}]\n"
 		theirs    = "?X-RateLimit-Remaining=api&X-RateLimit-Remaining-Calls=api&Left=api"
+		renamed   = "responses: [{headers: {X-RateLimit-Limit: '${limit}', X-RateLimit-Remaining: '${calls.used}'}}]"
 		templated = "responses: [{headers: {Left: '${remaining}'}}]"
 	)
 	for name, test := range map[string]struct {
@@ -60,7 +61,9 @@ keys:
 		"templates and a bare 429":      {templated, free, "/?status=429", "   4"},
 		"templates in a dry run":        {templated, pro, "/" + theirs, " api api api"},
 		"templates and a shadow also":   {templated, free, "/also", "   4"},
-		"templates with Sluice's names": {"responses: [{headers: {X-RateLimit-Remaining: '${calls.used}'}}]", free, "/" + theirs, " 1 api api"},
+		"Sluice's names in a dry run":   {renamed, pro, "/" + theirs, " api api api"},
+		"Sluice's names and a bare 429": {renamed, free, "/?status=429", "   "},
+		"templates with Sluice's names": {renamed, free, "/" + theirs, "5 1 api api"},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			s := files(t, policy, routes+test.lines)

@@ -3,7 +3,6 @@ package gateway
 import (
 	"bufio"
 	"context"
-	"maps"
 	"net"
 	"net/http"
 
@@ -153,7 +152,7 @@ func (w *response) keepFromOthers(status int, h http.Header) {
 func (w *response) removeOwnHeaders(h http.Header) {
 	removeInternalHeaders(h)
 	if !w.leavesLimits {
-		maps.DeleteFunc(h, func(name string, _ []string) bool { return isLimitHeader(name) })
+		removeLimitHeaders(h)
 	}
 }
 

@@ -156,6 +156,24 @@ func TestEachCauseHasItsTemplate(t *testing.T) {
 	})
 }
 
+func TestTooManyWrongKeysDoNotLookLikeAUsedUpQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := creditRig(t, `
+responses:
+  - {when: {error: rate_limit_exceeded}, body: "slow down${limit}"}
+  - {when: {reason: rate_limited}, status: 402}
+  - {when: {meter: requests}, status: 402}
+  - {when: {window: 1m}, status: 402}`)
+		for range 8 {
+			r.wantStatus(t, 401, "/", unlisted)
+		}
+		r.wantText(t, "/", unlisted, 429, "slow down")
+		r.wantText(t, "/", "", 429, "slow down")
+		r.wantStatus(t, 200, "/five", free)
+		r.wantText(t, "/five", free, 402, "slow down8")
+	})
+}
+
 func TestALockoutIsADenialByItsMeter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := creditRig(t, `

@@ -70,9 +70,9 @@ func (f *File) Load() (Config, error) {
 // CheckUsable returns an error like that of Load for the mistakes of [Config.Unusable], or nil. c must be
 // the result of the last Load.
 func (f *File) CheckUsable(c *Config) error {
-	problems := c.unusable()
+	problems := append(c.unusable(), c.staleTemplates()...)
 	for i, p := range problems {
-		problems[i].Line = f.decoder.line(p.Field)
+		problems[i].Line = cmp.Or(p.Line, f.decoder.line(p.Field))
 	}
 	return f.errorOf(problems)
 }

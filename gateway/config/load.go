@@ -34,7 +34,7 @@ func (d *decoder) parseConfig(data []byte, open namedFiles) (Config, []problem) 
 	check := validator{&c}
 	if len(d.Problems) == 0 {
 		for _, p := range slices.Concat(check.problems(), check.customerProblems(open.hadUpstreamKey), check.unlistedPathProblems()) {
-			d.Report(field{Line: cmp.Or(p.Line, d.line(p.Field)), Path: p.Field}, "%s", p.Text)
+			d.Report(field{Line: d.line(p.Field), Path: p.Field}, "%s", p.Text)
 		}
 	}
 	if kind, line := textfile.Kind(data); len(d.Problems) > 0 && kind != "" && kind != textfile.GatewayConfig {

@@ -31,9 +31,10 @@ func (c validator) respondProblems(at string, r *route.Rule) []problem {
 	return nil
 }
 
-// responseProblems returns the names in templates that can never have a value or match.
-func (c validator) responseProblems() (found []problem) {
-	check := templateChecker{c, map[string][]policyWindow{}}
+// staleTemplates returns the names in templates that can never have a value or match. They don't make c
+// invalid, or a change to a plan would keep a gateway from loading the policy's new and revoked keys.
+func (c *Config) staleTemplates() (found []problem) {
+	check := templateChecker{validator{c}, map[string][]policyWindow{}}
 	for i := range c.Responses {
 		found = append(found, check.entryProblems(&c.Responses[i], false)...)
 	}
@@ -42,6 +43,7 @@ func (c validator) responseProblems() (found []problem) {
 			found = append(found, check.entryProblems(&c.Routes[i].Respond[j], true)...)
 		}
 	}
+	check.redact(found)
 	return found
 }
 
@@ -61,13 +63,11 @@ func (c *templateChecker) entryProblems(e *template.Entry, isRespond bool) []pro
 	found := c.conditionProblems(yamlfile.Join(e.Field, "when"), &e.When)
 	checked := map[string]bool{}
 	for field, p := range e.Placeholders() {
-		text := ""
-		switch {
-		case p.Name == template.Usage && (!isRespond || field != "body"):
-			text = "it is allowed only in the body of a route's respond: use a count such as ${used} instead"
-		case !checked[p.Source]:
-			text, checked[p.Source] = c.placeholderProblem(&p, isRespond), true
+		if checked[p.Source] {
+			continue
 		}
+		checked[p.Source] = true
+		text := c.placeholderProblem(&p, isRespond)
 		if text == "" {
 			continue
 		}
@@ -148,6 +148,9 @@ func (c *Config) alsoTiers(byCustomer bool) []string {
 
 // meterProblem returns a text if the policy lacks the meter, or if these tiers of also entries do.
 func (c *templateChecker) meterProblem(also []string, meter string) string {
+	if _, ok := c.Policy.Meter(meter); !ok && meter == "concurrent" {
+		return "no placeholder has the concurrency limit: write the number in an entry for each tier"
+	}
 	if meter != contract.Requests {
 		if found := c.unknownMeter("", meter); found != nil {
 			return found[0].Text + ". The meter " + contract.Requests + " stands for a tier's windows"

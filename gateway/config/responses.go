@@ -42,6 +42,7 @@ func (d responseDecoder) responses(m yamlfile.Mapping) template.List {
 			d.Report(f, "changes nothing: add headers, status, body or message to this entry, without a dash in front of them")
 		}
 		all = append(all, d.entry(fields, "error", "reason", "meter", "window", "also", "tier"))
+		d.rejectUsage(&all[len(all)-1], "")
 	}
 	return all
 }
@@ -67,8 +68,18 @@ func (d responseDecoder) respond(m yamlfile.Mapping) (all template.List) {
 	for _, item := range items {
 		fields, _ := d.Mapping(item, "when", "headers", "status", "body", "type")
 		all = append(all, d.entry(fields, "tier"))
+		d.rejectUsage(&all[len(all)-1], "body")
 	}
 	return all
+}
+
+// rejectUsage reports each field of e that has ${usage}, except the one with the name allowed.
+func (d responseDecoder) rejectUsage(e *template.Entry, allowed string) {
+	for name, p := range e.Placeholders() {
+		if path := yamlfile.Join(e.Field, name); p.Name == template.Usage && name != allowed {
+			d.Report(field{Path: path, Line: d.line(path)}, "${usage} is allowed only in the body of a route's respond: use a count such as ${used} instead")
+		}
+	}
 }
 
 func (d responseDecoder) entries(f field) []field {

@@ -4,7 +4,26 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/overten/sluice/gateway/config"
 )
+
+// check returns the error of sluice gateway check.
+func check(path string) error {
+	file := config.Open(path)
+	c, err := file.Load()
+	if err != nil {
+		return err
+	}
+	return file.CheckUsable(&c)
+}
+
+func TestAStaleTemplateDoesNotKeepAGatewayFromLoadingThePolicy(t *testing.T) {
+	c, err := loadRules(t, "responses: [{when: {tier: gone}, body: '${requests.7d.used}'}]")
+	if warnings := c.Unusable(); err != nil || len(warnings) != 2 {
+		t.Errorf("error %v, warnings %v", err, warnings)
+	}
+}
 
 func TestWrongTemplates(t *testing.T) {
 	const also = "\nroutes: [{pattern: /a, also: [{tier: item, by: [address]}]}, {pattern: /u, respond: {body: '${also:item.requests.used}'}}]"
@@ -25,6 +44,8 @@ func TestWrongTemplates(t *testing.T) {
 		"responses: [{when: {reason: quota}, status: 402}]":                    "must be one of rate_limited, ",
 		"responses: [{when: {error: []}, status: 402}]":                        "must list at least one value",
 		"responses: [{when: {error: gone}}, {status: 402}]":                    "responses[0]: changes nothing",
+		"responses: [{body: '${concurrent.limit}'}]":                           "no placeholder has the concurrency limit",
+		"responses: [{body: '${requests.day.limit}'}]":                         "calendar_day",
 		"responses: [{status: 304}]":                                           "can't be 304",
 		"responses: [{status: 199}]":                                           "200 to 599",
 		"responses: [{body: a, message: b}]":                                   "cannot have both",
@@ -45,9 +66,9 @@ func TestWrongTemplates(t *testing.T) {
 		"routes: [{pattern: /u, respond: {headers: {A: '${usage}'}}}]":         "allowed only in the body",
 		"routes: [{pattern: /u, respond: {}, meters: {calls: 1}}]":             "remove all other fields",
 		"routes: [{pattern: /u, respond: {}, cost_header: A}]":                 "remove all other fields",
-		"routes: [{pattern: /u, respond: {}, cost: {query: a, count: items}}]": "must be a number on a route with respond",
+		"routes: [{pattern: /u, respond: {}, cost: {query: a, count: items}}]": "remove all other fields",
 	} {
-		if _, err := loadRules(t, text); err == nil || !strings.Contains(err.Error(), want) {
+		if err := check(rulesFile(t, text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.100s: error %v, want %q", text, err, want)
 		}
 	}
@@ -64,11 +85,11 @@ func TestAliasesCannotMultiplyTemplatesWithoutLimit(t *testing.T) {
 }
 
 func TestTemplatesNeedAPolicyOnlyForThePlan(t *testing.T) {
-	if _, err := load(write(t, "responses: [{when: {meter: credits, window: 7h}, body: '${credits.7h.used}'}]")); err != nil {
+	if err := check(write(t, "responses: [{when: {meter: credits, window: 7h}, body: '${credits.7h.used}'}]")); err != nil {
 		t.Error(err)
 	}
 	for _, entry := range []string{"{body: '${tier}'}", "{when: {tier: free}, status: 402}"} {
-		if _, err := load(write(t, "responses: ["+entry+"]")); err == nil || !strings.Contains(err.Error(), "set policy") {
+		if err := check(write(t, "responses: ["+entry+"]")); err == nil || !strings.Contains(err.Error(), "set policy") {
 			t.Errorf("%s: error %v", entry, err)
 		}
 	}

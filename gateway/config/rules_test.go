@@ -12,6 +12,12 @@ import (
 // loadRules loads a file whose second line is text. Its policy requires known keys.
 func loadRules(t *testing.T, text string) (config.Config, error) {
 	t.Helper()
+	return load(rulesFile(t, text))
+}
+
+// rulesFile writes a gateway's file with this text and a policy, and returns its path.
+func rulesFile(t *testing.T, text string) string {
+	t.Helper()
 	path := write(t, "policy: rules\n"+text+"\n")
 	for name, content := range map[string]string{"key": "the-key-of-the-upstream", "rules": `
 tiers:
@@ -22,7 +28,7 @@ require_known_keys: true`} {
 			t.Fatal(err)
 		}
 	}
-	return load(path)
+	return path
 }
 
 func TestProblemsOfRulesHaveTheirLineAndFix(t *testing.T) {

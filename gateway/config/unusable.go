@@ -13,10 +13,14 @@ import (
 // A route that nobody can use makes sluice gateway check fail. A gateway only warns about it, because its
 // other routes work, and a changed policy or an upgrade must not stop them.
 
-// Unusable returns a mistake for each route, entry of also and model that nobody can use. c must be valid.
+// Unusable returns a mistake for each route, entry of also and model that nobody can use, and for
+// each name in a template that the policy or the routes lack. c must be valid.
 func (c *Config) Unusable() (all []Mistake) {
 	for _, p := range c.unusable() {
 		all = append(all, Mistake{"a part of the configuration denies all its requests", []any{"field", p.Field, "problem", p.Text}})
+	}
+	for _, p := range c.staleTemplates() {
+		all = append(all, Mistake{"a response template doesn't fit the policy or the routes", []any{"field", p.Field, "problem", p.Text}})
 	}
 	return all
 }

@@ -45,7 +45,7 @@ func (c validator) redact(found []problem) {
 }
 
 // problems returns the problems of c, or nil. Without a Policy it does not check the anonymous tier and the routes. The
-// problems mostly have no Line, and may quote an API key: pass them to redact before they are shown.
+// problems have no Line, and may quote an API key: pass them to redact before they are shown.
 func (c validator) problems() []problem {
 	var found []problem
 	report := func(field, format string, args ...any) {
@@ -99,7 +99,7 @@ func (c validator) problems() []problem {
 	case err != nil:
 		report("anonymous.tier", "%v", err)
 	}
-	return slices.Concat(found, c.modelProblems(), c.routeProblems(), c.lockoutProblems(), c.chargeProblems(), c.responseProblems())
+	return slices.Concat(found, c.modelProblems(), c.routeProblems(), c.lockoutProblems(), c.chargeProblems())
 }
 
 // tierProblems returns the problems of the tiers that may use a route or a model. at is their field.

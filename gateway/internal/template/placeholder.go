@@ -115,7 +115,7 @@ func ParseWindow(text string) (time.Duration, error) {
 		}
 	}
 	per, err := yamlfile.ParseDuration(text)
-	if err != nil || per <= 0 {
+	if err != nil || per <= 0 || !strings.ContainsAny(text, "0123456789") { // "day" could mean calendar_day
 		return 0, errors.New("must be the per of a window in the policy, such as 1m, 1d, calendar_day or calendar_month")
 	}
 	return per, nil

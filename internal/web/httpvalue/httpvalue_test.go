@@ -43,6 +43,7 @@ func TestItemsInAQueryOrAForm(t *testing.T) {
 	for encoded, want := range map[string]int{
 		"": 0, "sports=a,b&ports_=a&x=ports": 0, "ports": 1, "ports=": 1, "ports=a+b": 1, "ports=a%252Cb": 1,
 		"ports=a&PORTS=b,c": 3, "ports=a%2Cb%2cc": 3, "ports=a,,b": 3, "ports=a%2Cb%zz": 2, "ports=a%u002Cb": 2,
+		"ports.0=a&ports.1=b&ports.name=c":                 2,
 		"ports[]=a&ports%5B%5D=b&ports[0]=c&ports[x][%]=d": 4, "%70orts=a&%u0070orts=b&port%C5%BF=c": 3,
 		"+ports=a&[ports]=b&ports%00x=c": 3, "ports=a#,b&ports=c": 3,
 		"x=1;ports=a,b": 2, "ports=a;b,c": 2, "ports=a;ports=b,c": 3, "x=a,b;ports=c&y=d,e": 1,

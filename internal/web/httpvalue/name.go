@@ -24,11 +24,13 @@ func isSpelling(text, name string) bool {
 	return beginsWithName(text, name) || beginsWithName(strings.TrimLeft(text, " []"), name)
 }
 
-// beginsWithName reports whether text is name, alone or with a suffix such as [0]. For PHP a name
+// beginsWithName reports whether text is name, alone or with a suffix such as [0] or .0. For PHP a name
 // ends at a NUL, and for some servers a query ends at a #.
 func beginsWithName(text, name string) bool {
 	if len(text) < len(name) || !httptext.SameName(text[:len(name)], name) {
 		return false
 	}
-	return len(text) == len(name) || strings.IndexByte("[]#\x00", text[len(name)]) >= 0
+	suffix := text[len(name):]
+	isIndex := len(suffix) > 1 && suffix[0] == '.' && '0' <= suffix[1] && suffix[1] <= '9'
+	return suffix == "" || isIndex || strings.IndexByte("[]#\x00", suffix[0]) >= 0
 }

@@ -27,8 +27,8 @@ for each part of the entry's "by", in the same order:
     (for a request without an API key, pass its address, as in --key ip:203.0.113.7)
   - address=IP
   - route=PATTERN
-  - path=VALUE, query=VALUE, header=VALUE or body=VALUE. If the request had no value, pass customer instead.
-    With normalize, pass the value in lowercase and a number without leading zeros.
+  - path=VALUE, query=VALUE, header=VALUE or body=VALUE. If the request had no value, pass customer
+    instead. With normalize, pass the value in lowercase and a number without leading zeros.
 A monthly quota of a customer or key follows its billing day, as it does in the gateway.`
 
 // alsoHint is for a count that is empty. Nodes can't tell that from flags that select no real count.

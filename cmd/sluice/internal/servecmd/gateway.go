@@ -83,7 +83,7 @@ limit is the burst, and its window is how long it takes to fill. The reason is o
 reasons in docs/counting.md, in lowercase, or one of the gateway's own:
 
   key_missing          the request has no API key
-  body_too_large       the tier's max_body, or the limit on a body that the gateway reads values from
+  body_too_large       the tier's max_body, or 1 MiB if the gateway reads values from the body
   allowance_used_up    the fail-open allowance
   preflights_limited   the limit on CORS preflights
   usage_reads_limited  the limit on calls to usage routes

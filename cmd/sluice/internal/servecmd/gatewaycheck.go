@@ -33,7 +33,8 @@ A file that is empty or has only comments is invalid. Check also fails if it can
 or CA file that the policy names for key lookups.
 
 Check fails for a route or a model that nobody can use, for example because every plan has none for
-its meter. A gateway still starts with such a file, and logs a warning.`,
+its meter. It also fails for a response template that names something that the policy lacks. A
+gateway still starts with such a file, and logs a warning.`,
 		Example: `  sluice gateway check gateway.yaml`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {

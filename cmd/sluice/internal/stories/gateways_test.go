@@ -65,10 +65,10 @@ func openHTTPLimit(w *world) sender {
 	w.Must(err)
 	handler := api(func(r *http.Request) string { return httplimit.LeaseFromContext(r.Context()).ID() })
 	return w.httpSender(w.Serve(limit(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == completionPath {
+		handler(out, r)
+		if r.URL.Path == completionPath { // after the header, which is when the other ways learn it
 			httplimit.SetMeter(r.Context(), meter, usedTokens)
 		}
-		handler(out, r)
 	}))))
 }
 
