@@ -1,6 +1,7 @@
 package apikey
 
 import (
+	"errors"
 	"io"
 	"net/url"
 	"strings"
@@ -42,7 +43,7 @@ func (r *swapReader) Read(p []byte) (int, error) {
 		n, r.err = r.from.Read(p)
 		text := r.In(r.held + string(p[:n]))
 		end := len(text)
-		if r.err != io.EOF {
+		if !errors.Is(r.err, io.EOF) {
 			end = r.keyStart(text)
 		}
 		r.ready, r.held = text[:end], text[end:]

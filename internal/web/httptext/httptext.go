@@ -38,6 +38,3 @@ func plainRune(c rune) rune {
 	}
 	return '-'
 }
-
-// BeginsWithX reports whether name begins with an X. It saves the allocation of PlainName for most headers.
-func BeginsWithX(name string) bool { return name != "" && (name[0] == 'X' || name[0] == 'x') }
