@@ -64,8 +64,8 @@ func (out *responder) factsOf(v *admit.Verdict, room []template.Window) template
 	if hasWrongKey || c.IsUnverified() { // any tier and numbers are not the customer's
 		return facts
 	}
-	if c.hasNamedPlan() {
-		facts.Tier, facts.RenewsOn = c.Tier.Name(), c.Tier.RenewsOn()
+	if facts.Tier = c.planName(); facts.Tier != "" {
+		facts.RenewsOn = int(cmp.Or(c.RenewsOn, 1))
 	}
 	if out.usage != nil {
 		facts.Windows = out.usage.windows(out.in.rules.OnDenial.Meter)
@@ -75,9 +75,13 @@ func (out *responder) factsOf(v *admit.Verdict, room []template.Window) template
 	return facts
 }
 
-// hasNamedPlan reports whether c.Tier is a tier of the policy file, and decides about the request.
-func (c *caller) hasNamedPlan() bool {
-	return c.Tier != nil && !c.standIn && !c.judgedByAddress && !c.countedHere && !policy.IsCallLimits(c.Tier.Name())
+// planName returns the name of the caller's tier, or "" unless a tier of the policy file decides about the request.
+func (c *caller) planName() string {
+	tier := c.Own().Tier
+	if tier == nil || c.standIn || c.judgedByAddress || c.countedHere || policy.IsCallLimits(tier.Name()) {
+		return ""
+	}
+	return tier.Name()
 }
 
 // appendWindows appends the windows that the request counts against.

@@ -110,6 +110,21 @@ responses:
 	})
 }
 
+func TestThePlanOfEachKindOfCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, files(t, creditPolicy+listing(daily, "tier: pro, organization: acme")+listing(enterprise, "tier: pro, renews_on: 5")+
+			listing("ip:192.0.2.7", "tier: pro"), creditRoutes+`
+trusted_proxies: [127.0.0.1]
+responses: [{headers: {Plan: "${tier} ${renews_on}"}}]`))
+		for key, want := range map[string]string{
+			free: "free 1", member: "free 17", daily: "pro 17", enterprise: "pro 5", suspended: "free 1", "": "free 1", revoked: "", unlisted: "",
+		} {
+			r.request(t, "GET", "/public", key, nil).wantValues(t, "Plan", want)
+		}
+		r.wantStatus(t, 200, "/public", "", header{"X-Forwarded-For", "192.0.2.7"}).wantValues(t, "Plan", "pro 1")
+	})
+}
+
 func TestEachCauseHasItsTemplate(t *testing.T) {
 	responses := "responses:\n  - {body: 'other ${limit}'}\n"
 	for _, when := range []string{
