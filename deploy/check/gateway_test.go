@@ -212,6 +212,16 @@ func TestLimitingCanBeSwitchedOff(t *testing.T) {
 	}
 }
 
+func TestChartPassesTemplatesAndErrorsOn(t *testing.T) {
+	all := objectsOf(t, gatewayWith("config: {errors: replace_5xx, responses: [{headers: {}}, {status: 402, body: 'left: ${remaining}'}]}"))
+	config := only[*core.ConfigMap](t, onlyGateway(all))[0].Data["gateway.yaml"]
+	for _, want := range []string{"errors: replace_5xx\n", "- headers: {}\n", "body: 'left: ${remaining}'\n", "status: 402\n"} {
+		if !strings.Contains(config, want) {
+			t.Errorf("no %q in:\n%s", want, config)
+		}
+	}
+}
+
 func TestChartAcceptsEverySettingOfTheGateway(t *testing.T) {
 	_, table, _ := strings.Cut(string(must(os.ReadFile("../../docs/sluice-gateway.md"))(t)), "| Setting | Default | Purpose |\n")
 	table, _, _ = strings.Cut(table, "\n\n")
