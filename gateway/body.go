@@ -21,14 +21,14 @@ const (
 	maxKeyFields = 4 << 10
 )
 
-// The usual message blames the customer's tier.
+// errLargerThanBuffer replaces the usual 413, whose message blames the customer's tier.
 var errLargerThanBuffer = &contract.Error{Code: contract.PayloadTooLarge, Message: "The body of the request is larger than 1 MiB. Please send less at once."}
 
-// identify is the function identify, after reading any form that may have the key.
+// identify reads any form that may have the key, and then finds the request's key, plan and route.
 func (x *exchange) identify(in *request) match {
 	e := x.readKeyForm()
 	m := identify(in)
-	if e != nil && (m.rejection == nil || m.caller.Anonymous && !m.caller.hidesKey) { // e says more than a 401
+	if e != nil && (m.rejection == nil || m.caller.Anonymous && !m.caller.hidesKey) { // the unreadable form is why the key is missing
 		m.rejection = e
 	}
 	return m

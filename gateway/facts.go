@@ -49,7 +49,7 @@ func (out *responder) facts(status int) template.Facts {
 	return out.factsOf(&verdict, nil)
 }
 
-// factsOf is facts for a result of correctedVerdict. It appends the windows to room.
+// factsOf is like facts, for a result of correctedVerdict. It appends the windows to room, which may be nil.
 func (out *responder) factsOf(v *admit.Verdict, room []template.Window) template.Facts {
 	c := &out.match.caller
 	facts := template.Facts{Cause: template.Cause{Error: out.errorCode}, Now: out.decided}
@@ -61,7 +61,7 @@ func (out *responder) factsOf(v *admit.Verdict, room []template.Window) template
 		facts.Reason, facts.Meter, facts.Window, facts.Also = d.Reason, d.Meter, d.per, d.Tier
 	}
 	hasWrongKey := facts.Error == contract.InvalidAPIKey && out.call.upstreamStatus == 0
-	if hasWrongKey || c.IsUnverified() { // any tier and numbers are not the customer's
+	if hasWrongKey || c.IsUnverified() { // the tier and the counts, if any, are not the customer's
 		return facts
 	}
 	if facts.Tier = c.planName(); facts.Tier != "" {

@@ -15,7 +15,7 @@ import (
 
 // addedHeaders are the headers that the gateway has added to a response, about limits or from templates.
 type addedHeaders struct {
-	plain     bool        // plainHeaders
+	plain     bool        // it has set plainHeaders
 	meters    http.Header // about meters, and about all limits in the format of the route's API
 	templated []*template.Header
 }
@@ -101,6 +101,7 @@ func removeLimitHeaders(h http.Header) {
 	maps.DeleteFunc(h, func(name string, _ []string) bool { return isLimitHeader(name) })
 }
 
+// plainHeaders are the rate limit headers without the name of a meter.
 var plainHeaders = []string{contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset}
 
 // numbersToShow returns the numbers for the rate-limit headers of a response.
@@ -193,5 +194,5 @@ func (a *addedHeaders) spell(h http.Header) {
 	contract.Spell(h)
 }
 
-// isReadLater reports whether net/http or the gateway looks for the header with this key after spell.
+// isReadLater reports whether net/http or the access log still has to find the header by its usual spelling.
 func isReadLater(key string) bool { return key == "Date" || key == contract.HeaderRetryAfter }

@@ -128,7 +128,7 @@ func (r *usageReader) peek(sources []usageSource, first int) (client.AllDecision
 	return client.AllDecision{Each: []client.Decision{d}}, err
 }
 
-// itemRejection is peekRejection for the keys of also. If the nodes reject those, the client must not be
+// itemRejection is like peekRejection, for the keys of also. If the nodes reject those, the client must not be
 // told that its own is invalid.
 func (r *usageReader) itemRejection(all client.AllDecision, err error) *rejection {
 	if slices.ContainsFunc(all.Each, func(d client.Decision) bool { return d.Reason == client.KeyUnknown }) {

@@ -124,7 +124,7 @@ func addUnits(w *client.WindowState, units int64) {
 		w.Reset = 0
 	case used > limit && w.Refill.Units > 0:
 		w.Reset = time.Duration(min(float64(used-limit+1)*float64(w.Refill.Per)/float64(w.Refill.Units), float64(maxWait)))
-	case used > limit: // only the nodes know which units leave first, but by then all have
+	case used > limit: // only the nodes know when enough units leave, but after a whole period all have
 		w.Reset = max(w.Reset, w.Per)
 	}
 }
