@@ -78,7 +78,7 @@ type denial struct {
 	graceUntil          time.Time
 	deniedAnswer
 	group AllGrant // the answer if it is about a group; decision then has only the shortest wait
-	units []Meters // of each request of the group, if a meter has denied it; else nil
+	units []Meters // what each request of the group asked for; nil unless a meter has denied it
 
 	outdated atomic.Bool   // the units of the key may have changed since: it is no longer valid, whatever validUntil says
 	probing  atomic.Bool   // a caller asks the limiter again

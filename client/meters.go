@@ -216,7 +216,8 @@ func (m MeterState) standing() standing {
 	return standing{allowed, !allowed && m.RetryAfter <= 0, m.RetryAfter, unitsLeft(m.Limit, m.Remaining), m.Reset, false}
 }
 
-// withShadowMeters adds to enforced those meters of shadow tiers that no enforced tier limits, and returns it.
+// withShadowMeters returns the enforced meters, plus each shadow meter that has no enforced limit. It
+// changes the map enforced.
 func withShadowMeters(enforced, shadow map[string]MeterState) map[string]MeterState {
 	if enforced == nil {
 		return shadow

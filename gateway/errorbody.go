@@ -56,7 +56,8 @@ func errorBody(e contract.Error, content template.Content, facts *template.Facts
 	return "application/json", body
 }
 
-// usualDenials has the bodies that answer a flood, so that they are encoded only once.
+// usualDenials has the encoded bodies of the common 429 responses, so that a flood doesn't encode them
+// for every request.
 var usualDenials = func() map[contract.Body][]byte {
 	all := map[contract.Body][]byte{}
 	for _, subject := range []contract.Subject{contract.NoSubject, contract.KeySubject, contract.OrganizationSubject} {

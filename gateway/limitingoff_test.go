@@ -51,7 +51,7 @@ func TestLimitingOffRemovesOnlyLimits(t *testing.T) {
 		for range 12 {
 			for _, path := range []string{chatPath, "/v1/messages", "/search", "/priced", "/other"} {
 				res := r.post(t, path, member, chatStream)
-				if res.wantUncounted(t); string(res.body) != "Bearer "+upstreamKey+" "+chatStream {
+				if res.wantUncounted(t); string(res.body) != "Bearer "+upstreamKey+" "+chatStream || (res.header.Get("X-Cost") != "") != (path == "/priced") {
 					t.Fatalf("%s: status %d, %s, %v", path, res.status, res.body, res.header)
 				}
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// usageReadsPerSecond limits how often one key may read its usage from this gateway. The route takes
-// nothing from the key's limits, so they can't keep it from flooding the nodes.
+// usageReadsPerSecond limits how often one key may read its usage from this gateway. These reads
+// don't count against the key's own limits, so nothing else would stop a flood of them.
 const usageReadsPerSecond = 10
 
 // A usageReader asks the nodes for a caller's usage. A call may name only a few keys and meters, so it
