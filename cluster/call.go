@@ -99,7 +99,7 @@ func acquisitionOf(c *peer.Call, tier *limiter.Tier) limiter.Acquisition {
 	return a
 }
 
-// metersOf returns what a table has said of the meters and windows of an acquisition.
+// metersOf returns the state of the meters and windows that the table has reported for an acquisition.
 func metersOf(a *limiter.Acquisition) (meters limiter.Meters, windows []limiter.WindowState) {
 	if a.Meters != nil {
 		meters = *a.Meters

@@ -14,7 +14,7 @@ import (
 
 var errBodyEvicted = errors.New("the body was dropped because the memory for bodies is full")
 
-// A bodyBuffer holds a request's body from its upload until it has been read again, for the upstream.
+// A bodyBuffer holds a request's body from its upload until it has been sent to the upstream.
 // The memory budget may evict it at any time, from another goroutine.
 type bodyBuffer struct {
 	claim *budget.Claim
@@ -43,7 +43,7 @@ func (b *bodyBuffer) evict() {
 	}
 }
 
-// upload reads all of from, the body on the connection client. It fails if that takes longer than timeout.
+// upload reads the whole body from the client's connection. It fails if that takes longer than timeout.
 func (b *bodyBuffer) upload(from io.Reader, client *http.ResponseController, timeout time.Duration) (string, error) {
 	_ = client.SetReadDeadline(time.Now().Add(timeout))
 	b.mu.Lock()

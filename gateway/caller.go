@@ -95,7 +95,7 @@ func (c *caller) rejection(in *request, rule *route.Rule, plain bool) *contract.
 	return c.bodyRejection(in.bodySize())
 }
 
-// memoryOwner returns whom the memory for the request's body counts for. That is the address if neither
+// memoryOwner returns the owner that the budget charges for the request's body. That is the address if neither
 // the policy nor the application knows the key, because a client can invent any number of those.
 func (c *caller) memoryOwner(in *request) string {
 	if c.TierName == "" || c.IsUnverified() {

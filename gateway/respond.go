@@ -19,7 +19,7 @@ type responder struct {
 	match    *match
 	decision *decision
 	call     *forwarding
-	decided  time.Time    // the waits in the decision count from then
+	decided  time.Time    // when the decision arrived; its resets are relative to that
 	usage    *usageReport // nil unless the request gets the response in its route's Respond
 
 	conn    response      // the client's writer

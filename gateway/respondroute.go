@@ -9,7 +9,7 @@ import (
 
 // This file serves the routes with Respond, which the upstream never sees.
 
-// respond takes the place of asking and forwarding.
+// respond serves the request from the caller's usage, without the upstream.
 func (x *exchange) respond() {
 	rejected := checkUsageRead(x.in.rules, &x.match.caller)
 	if rejected == nil && x.match.rule.Cost > 0 { // first, so that the usage includes it

@@ -45,7 +45,7 @@ type sampler struct {
 	now time.Time
 }
 
-// ofResponses returns false if no response can match e.
+// ofResponses returns a sample for an entry of responses, or false if no response can match it.
 func (s sampler) ofResponses(e *template.Entry) (Sample, bool) {
 	example, ok := e.When.Example()
 	if !e.When.NeedsError() && e.Status == 0 && e.Body == nil && e.Message == nil {

@@ -109,8 +109,8 @@ func meterNamesOf(tier *limiter.Tier) (names []string) {
 	return names
 }
 
-// peek asks about the sources, each with as many of its meters from the index first on as a call may
-// name. It takes nothing, and calls a node even if the client remembers a denial.
+// peek reads the sources in one call, with one batch of their meters. The batch begins at the index
+// first. It takes nothing, and calls a node even if the client remembers a denial.
 func (r *usageReader) peek(sources []usageSource, first int) (client.AllDecision, error) {
 	checks := make([]client.CheckRequest, len(sources))
 	for i, s := range sources {

@@ -32,7 +32,7 @@ func (c validator) respondProblems(at string, r *route.Rule) []problem {
 }
 
 // staleTemplates returns the names in templates that can never have a value or match. They don't make c
-// invalid, or a change to a plan would keep a gateway from loading the policy's new and revoked keys.
+// invalid. If they did, a change to a plan could keep a gateway from loading the policy's new and revoked keys.
 func (c *Config) staleTemplates() (found []problem) {
 	check := templateChecker{validator{c}, map[string][]policyWindow{}}
 	for i := range c.Responses {
@@ -122,7 +122,7 @@ func (c *templateChecker) conditionProblems(at string, w *template.When) (found 
 	return found
 }
 
-// alsoProblem returns what is wrong with a tier that a template names as that of an also entry, or "".
+// alsoProblem returns a message if no route has this tier in its also, and otherwise "".
 func (c *templateChecker) alsoProblem(tier string) string {
 	if tier == "" {
 		return ""

@@ -33,7 +33,7 @@ type Count struct {
 // IsFixed reports whether all requests take the same units.
 func (m Measure) IsFixed() bool { return len(m.Counts) == 0 && m.Header == "" }
 
-// units returns the units of a request, which are at least least.
+// units returns what a request takes, or least if that is more.
 func (m Measure) units(least uint32, req *httpvalue.Request) (uint32, *contract.Error) {
 	units := uint64(least)
 	for _, c := range m.Counts {

@@ -31,7 +31,7 @@ type Price struct {
 	Meters    map[string]uint32
 	Run       bool // it holds a slot while it is served
 	Estimated bool // Cost is only reserved, and the upstream reports the real cost
-	// EstimatedMeters are those of Meters of which the same is true. Only [Rule.Limits] sets them.
+	// EstimatedMeters are the entries of Meters that are only reserved. Only [Rule.Limits] sets them.
 	EstimatedMeters map[string]uint32
 }
 
