@@ -226,9 +226,8 @@ func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Ti
 	now := time.Now()
 	closed := c.denials.failsClosed(req, e, now)
 	if denial, ok := c.lastingDenial(req, Meters{}, e, now); ok {
-		if *d = denial; d.leastLeft() == 0 {
-			c.denials.remember(req, d, now) // so that only one caller a second waits for the nodes
-		}
+		*d = denial
+		c.denials.remember(req, d, now) // so that only one caller a second waits for the nodes
 		return nil
 	}
 	if closed {

@@ -19,8 +19,8 @@ const (
 	// valid they repeat it instead.
 	probeWait = 50 * time.Millisecond
 
-	// With fewer units left than fewUnits the waiting callers ask one after the other, as most of them would be denied.
-	fewUnits = 16
+	// With room for fewer requests than this, the waiting callers ask one after the other, as most of them would be denied.
+	fewRequests = 16
 
 	// At most denialSets*denialWays denials are remembered. If more than denialWays fall into the same set, they
 	// replace each other, which only costs calls.
@@ -28,14 +28,16 @@ const (
 	denialWays = 4
 )
 
-// denials remembers the keys that have nothing left, so that a flood on such a key costs the limiter about one call a
+// denials remembers the requests that were rate limited, so that a flood of one request costs the limiter about one call a
 // second, whatever the number of callers. Without the probe, for which the others wait when a denial ends, it would be 9 to
 // 40 calls.
 //
-// The invariant: a denial is repeated only while no request of its tier can pass, so that none can change the answer.
-// That holds for the denial of one unit, until its wait ends, and not for a larger cost. What else changes the answer,
-// such as a settlement, outdates the denial if this client does it, and is otherwise noticed after renewAfter. A denial
-// with meters answers only requests with the same meters and costs. Other requests may pass meanwhile, and outdate it.
+// The invariant: a denial answers only requests with the same costs, and only until its wait ends. Other requests can
+// make that wait longer, but never shorter. What does make it shorter, such as a settlement, outdates the denial if this
+// client does it, and is otherwise noticed after renewAfter.
+//
+// The numbers in the denial of one unit stay exact, because no request of its tier can pass. With a larger cost or with
+// meters they can be about renewAfter old: units leave the window, and other clients' cheaper requests may pass.
 //
 // Calls about several keys, runs and reservations have their denials here too: see group.go. A second table keeps denials
 // for as long as their wait, for use in an outage: see lastingdenials.go.
@@ -62,7 +64,7 @@ type denials struct {
 
 type denialSet [denialWays]atomic.Pointer[denial]
 
-// A denial is the limiter's answer about one unit of a key in a tier. Its life from the moment when it is known:
+// A denial is the limiter's answer about a request of a key in a tier. Its life from the moment when it is known:
 //
 //	now ─── renewAt ──────────────── validUntil ──────────── validUntil + renewAfter
 //	 all callers │ one caller (the     │ one caller asks, the   │ forgotten
@@ -77,6 +79,7 @@ type denial struct {
 	renewAt, validUntil time.Time
 	graceUntil          time.Time
 	deniedAnswer
+	left  uint32   // the leastLeft of the answer
 	group AllGrant // the answer if it is about a group; decision then has only the shortest wait
 	units []Meters // what each request of the group asked for; nil unless a meter has denied it
 
@@ -96,13 +99,13 @@ type deniedAnswer struct {
 type subject struct {
 	tier, quota string
 	meters      Meters
-	onlyMeters  bool   // the tier's windows are left out
+	cost        uint32 // the units that must be free in the tier's windows
 	explain     bool   // the denial lists the windows
 	group       uint64 // stands for all requests of a group, in place of the other fields; 0 for a single check
 }
 
 func subjectOf(r *CheckRequest) subject {
-	return subject{tier: r.tier(), quota: r.Quota, meters: r.Meters, onlyMeters: r.leavesWindowsOut(), explain: r.Explain}
+	return subject{tier: r.tier(), quota: r.Quota, meters: r.Meters, cost: r.unitsNeeded(""), explain: r.Explain}
 }
 
 func newDenials() *denials { return &denials{seed: maphash.MakeSeed(), born: time.Now()} }
@@ -115,17 +118,6 @@ func (e *denial) isValid(now time.Time) bool {
 // isFresh reports whether a caller can repeat e at now without becoming its probe. e may be nil.
 func (e *denial) isFresh(now time.Time) bool {
 	return e != nil && e.isValid(now) && (now.Before(e.renewAt) || e.probing.Load())
-}
-
-// isRepeatable reports whether a remembered denial may answer r: its Cost is nil, 0 or 1, it asks for 0 or 1 unit of each meter,
-// and it is no read of usage.
-func isRepeatable(r *CheckRequest) bool {
-	for _, units := range r.Meters.All() {
-		if units > 1 {
-			return false
-		}
-	}
-	return (r.Cost == nil || *r.Cost <= 1) && !r.readsUsage()
 }
 
 // isEmpty reports whether no denial can matter at now. It may return false for an empty cache.
@@ -156,9 +148,9 @@ func (s *denialSet) placeFor(e *denial) (place *atomic.Pointer[denial]) {
 
 // find returns the remembered denial of r, or nil if there is none. Before you repeat the denial ask isValid: the limiter
 // may allow r by now. find also returns a denial that is outdated, or that ended up to renewAfter ago. It returns nil for a
-// request that isRepeatable refuses. It needs no lock, and d may be nil. Other goroutines share the denial.
+// read of usage. It needs no lock, and d may be nil. Other goroutines share the denial.
 func (d *denials) find(r *CheckRequest, now time.Time) *denial {
-	if d.isEmpty(now) || !isRepeatable(r) {
+	if d.isEmpty(now) || r.readsUsage() {
 		return nil
 	}
 	return d.lookUp(r.counted(), subjectOf(r), now)
@@ -235,6 +227,17 @@ func (d *Decision) leastLeft() uint32 {
 	return least
 }
 
+// requestsLeft returns how many requests with the costs of about fit into what is left. It assumes a cost of 1 for a
+// limit that about doesn't name.
+func (d *Decision) requestsLeft(about subject) uint32 {
+	least := d.unitsLeft() / max(1, about.cost)
+	for name, m := range d.Meters {
+		units, _ := about.meters.units(name)
+		least = min(least, unitsLeft(m.Limit, m.Remaining)/max(1, units))
+	}
+	return least
+}
+
 // awaitProbe decides what a caller does about a request whose denial, if there is one, find returns.
 // It returns the present time and one of
 //   - denied: the denial to repeat;
@@ -273,9 +276,9 @@ func awaitProbe(ctx context.Context, find func(now time.Time) *denial, limit *ti
 
 // endProbe removes probe from the cache and wakes the callers that wait for it. It needs no lock, and does not block. Call it
 // once for each probe that awaitProbe returned. The limiter was asked at asked, and answer, which may be undecided, was known
-// at now. If answer is a denial, noteDecision must have stored it before: the others repeat it. If the probe took the last unit,
-// the others are denied too. If few units are left, one of the others becomes the next probe. Otherwise all of them ask the
-// limiter.
+// at now. If answer is a denial, noteDecision must have stored it before: the others repeat it. If the probe took the last unit
+// at a cost of 1, the others are denied too. If there is room for few requests, one of the others becomes the next probe.
+// Otherwise all of them ask the limiter.
 func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time) {
 	allowed := answer.Decided() && answer.Allowed                                   // and not only by the fail policy
 	tookLast := answer.Meters == nil && answer.unitsLeft() == 0 && answer.Reset > 0 // a shadow tier has no Reset then
@@ -283,9 +286,9 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 	knowsDenial := answer.ResetAt.IsZero() && probe.decision.EarlyRetryAfter == 0
 	var next *denial
 	switch {
-	case allowed && probe.about.group == 0 && tookLast && knowsDenial:
+	case allowed && probe.about.cost == 1 && tookLast && knowsDenial:
 		d.store(newDenial(probe.key, probe.about, answer.nextDenial(probe.decision.Subject), asked, now))
-	case allowed && answer.leastLeft() < fewUnits:
+	case allowed && answer.requestsLeft(probe.about) < fewRequests:
 		// It is not valid any more, so no caller repeats it: the first that finds it is the next probe.
 		next = &denial{key: probe.key, about: probe.about, validUntil: now, probed: make(chan struct{})}
 		next.decision.Subject, next.decision.EarlyRetryAfter = probe.decision.Subject, probe.decision.EarlyRetryAfter
@@ -312,23 +315,30 @@ func (d *Decision) nextDenial(subject Subject) Decision {
 }
 
 // noteDecision must be called with each decision out that the limiter, asked at asked, has made about r, but not with
-// one by the fail policy or from this cache. It remembers denials. If out shows that units were left, the denials of the
-// key are outdated. d may be nil. The caller may change r and out afterwards.
+// one by the fail policy or from this cache. It remembers denials, and outdates those of the key that out
+// contradicts. d may be nil. The caller may change r and out afterwards.
 func (d *denials) noteDecision(r *CheckRequest, out *Decision, asked time.Time) {
 	d.updateLasting(r, out, asked)
-	if !out.Allowed {
-		d.noteDeniedKey(r, out.Reason)
-	}
-	if out.Allowed || out.leastLeft() > 0 {
+	if out.Allowed {
 		d.noteCounted(r.counted(), asked)
-	} else {
-		d.remember(r, out, asked)
+		return
+	}
+	d.noteDeniedKey(r, out.Reason)
+	d.noteLeft(r.counted(), out.leastLeft(), asked)
+	d.remember(r, out, asked)
+}
+
+// noteLeft takes note that a call made at asked was denied with so many units left. It outdates the key's denials that
+// had fewer left, as after a reset. The others stay, so that two denied requests don't keep outdating each other.
+func (d *denials) noteLeft(key countedKey, left uint32, asked time.Time) {
+	if left > 0 && !d.isEmpty(asked) {
+		d.outdateIf(d.hash(key), func(e *denial) bool { return e.left < left })
 	}
 }
 
-// remember keeps out for repeating if it is the denial of one unit.
+// remember keeps out, the denial of r, if it can be repeated.
 func (d *denials) remember(r *CheckRequest, out *Decision, asked time.Time) {
-	if d == nil || !isRepeatable(r) || !out.isRememberable() {
+	if d == nil || r.readsUsage() || !out.isRememberable() {
 		return
 	}
 	about := subjectOf(r)
@@ -338,9 +348,12 @@ func (d *denials) remember(r *CheckRequest, out *Decision, asked time.Time) {
 	d.storeUnlessChanged(e, asked)
 }
 
-// isRememberable reports whether d is a denial that holds until its wait is over.
+// isRememberable reports whether d is a denial that holds until its wait is over. If units are left and open
+// reservations hold the rest, the request may fit at any moment.
 func (d *Decision) isRememberable() bool {
-	return d.Decided() && !d.Allowed && d.Reason == RateLimited && d.RetryAfter > 0 && d.FullRetryAfter == 0
+	isReserved := d.EarlyRetryAfter > 0 || d.Meters[d.DeniedBy].Reserved > 0
+	return d.Decided() && !d.Allowed && d.Reason == RateLimited && d.RetryAfter > 0 && d.FullRetryAfter == 0 &&
+		(!isReserved || d.leastLeft() == 0)
 }
 
 // storeUnlessChanged stores e, the answer to a call that was sent at asked. If the key's units have changed since, e is
@@ -373,9 +386,13 @@ func (d *denials) outdate(hash uint64) {
 		return
 	}
 	d.changedAt[hash%denialSets].Store(int64(time.Since(d.born)))
+	d.outdateIf(hash, func(*denial) bool { return true })
+}
+
+func (d *denials) outdateIf(hash uint64, pred func(*denial) bool) {
 	set := &d.sets[hash%denialSets]
 	for i := range set {
-		if e := set[i].Load(); e != nil && e.key == hash {
+		if e := set[i].Load(); e != nil && e.key == hash && pred(e) {
 			e.outdated.Store(true)
 		}
 	}
@@ -386,7 +403,8 @@ func (d *denials) outdate(hash uint64) {
 // pass. Its RetryAfter counts from now, so that no caller comes back too early.
 func newDenial(key uint64, about subject, d Decision, asked, now time.Time) *denial {
 	return &denial{
-		key: key, about: about, deniedAnswer: deniedAnswer{d, now.Add(d.RetryAfter)}, probed: make(chan struct{}), renewAt: now.Add(renewAfter),
+		key: key, about: about, deniedAnswer: deniedAnswer{d, now.Add(d.RetryAfter)}, left: d.leastLeft(),
+		probed: make(chan struct{}), renewAt: now.Add(renewAfter),
 		validUntil: earlier(asked.Add(d.RetryAfter), now.Add(renewAfter+probeWait)),
 		graceUntil: earlier(asked.Add(d.RetryAfter), now.Add(renewAfter+maxExtendedTimeout)),
 	}

@@ -142,7 +142,7 @@ func grantOf(d Decision) Grant {
 
 // groupSubject returns what calls must have in common to get the same denial: their keys, tiers,
 // quotas, costs, Explain and the names of their meters. The meters' units are left out, because they differ
-// for each request to a model, and don't matter while a request window is empty.
+// for each request to a model, and don't matter while a request window denies the call.
 func (d *denials) groupSubject(g *group) subject {
 	var h maphash.Hash
 	h.SetSeed(d.seed)
@@ -170,7 +170,7 @@ func (d *denials) groupSubject(g *group) subject {
 	return subject{group: h.Sum64() | 1}
 }
 
-// findGroup is as find for a group. Its denial is kept under the key whose window is empty.
+// findGroup is as find for a group. Its denial is kept under the key with the longest wait.
 func (d *denials) findGroup(g *group, now time.Time) *denial {
 	if d.isEmpty(now) || !g.repeatable {
 		return nil
@@ -212,7 +212,7 @@ func (g *group) exceedsAMeter(earlier AllGrant) bool {
 	return false
 }
 
-// rememberGroup keeps answer for repeating if an empty request window causes its longest wait. If a
+// rememberGroup keeps answer for repeating if a request window causes its longest wait. If a
 // meter does, it keeps answer only for calls with the same units, and only if no open reservation
 // could make room. The call was sent at asked.
 func (d *denials) rememberGroup(g *group, answer AllGrant, asked time.Time) {
@@ -231,12 +231,12 @@ func (d *denials) rememberGroup(g *group, answer AllGrant, asked time.Time) {
 	denial := answer.Each[tightest].Decision
 	byWindows := denial.DeniedBy == "" || denial.DeniedBy == contract.Requests
 	byMeter := !byWindows && denial.Meters[denial.DeniedBy].Reserved == 0 && !g.hasMinimums()
-	if !denial.isRememberable() || !byMeter && (!byWindows || denial.Remaining > 0) {
+	if !denial.isRememberable() || !byWindows && !byMeter {
 		return
 	}
 	now := time.Now()
 	e := newDenial(d.hash(g.checks[tightest].counted()), d.groupSubject(g), Decision{RetryAfter: min(shortest, denial.RetryAfter)}, asked, now)
-	e.group = answer.aged(0)
+	e.group, e.left = answer.aged(0), denial.leastLeft()
 	for i := 0; byMeter && i < len(g.checks); i++ {
 		e.units = append(e.units, g.checks[i].Meters)
 	}

@@ -33,7 +33,7 @@ type lastingSet [denialWays]atomic.Pointer[lastingDenial]
 // windows if meter is empty. It returns 0 if r doesn't depend on that limit.
 func (r *CheckRequest) unitsNeeded(meter string) uint32 {
 	if meter == "" {
-		if r.leavesWindowsOut() {
+		if !r.Meters.isNone() && r.Cost != nil && *r.Cost == 0 {
 			return 0
 		}
 		return max(1, uint32(unitsOf(r.Cost, 1)))
@@ -42,10 +42,6 @@ func (r *CheckRequest) unitsNeeded(meter string) uint32 {
 		return max(1, units)
 	}
 	return 0
-}
-
-func (r *CheckRequest) leavesWindowsOut() bool {
-	return !r.Meters.isNone() && r.Cost != nil && *r.Cost == 0
 }
 
 // covers reports whether e denies r, a request of e's key.

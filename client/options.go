@@ -119,11 +119,11 @@ func WithLogger(l *slog.Logger) Option {
 
 // WithoutDenyCache sends every call to the limiter, and remembers no denial.
 //
-// Without this option the client remembers that a key has nothing left, and repeats that denial ([Decision].Cached) until a
-// unit is free. About once a second one call is sent to the limiter, so a flood on such a key costs the limiter one call a
-// second, whatever the number of callers. This applies to checks of the same tier that cost 1 or 0. It applies to CheckAll,
-// runs and reservations if a request window is empty, or if a meter has denied the same units. An Acquire that may join a run
-// is always sent.
+// Without this option the client remembers that a request was rate limited, and repeats that denial ([Decision].Cached) to
+// requests of the same key, tier and costs until its wait is over. About once a second one call is sent to the limiter, so a
+// flood of one request costs the limiter one call a second, whatever the number of callers. This applies to checks, CheckAll,
+// runs and reservations. A request is always sent if units are left and open reservations hold the rest. So is an Acquire
+// that may join a run.
 //
 // If a call gets no decision, a remembered denial takes the place of the fail policy until its wait is over. It then covers
 // every request of the tier that needs at least as much of the same limit. Up to 65,536 denials are kept, by hashes of

@@ -407,6 +407,12 @@ func TestAFloodWithTemplatesCostsACallASecond(t *testing.T) {
 		"also":         {"", "/port?p=1", fmt.Sprintf("1 of 1 until %d, 1", epoch+86400)},
 		"reservation":  {"charge: {meters: [credits], statuses: [2xx]}", "/paid", fmt.Sprintf("3 of 3 until %d, 3", february)},
 		"too few left": {"  - {pattern: /two, meters: {credits: {response_header: Cost, reserve: 2}}}", "/two", fmt.Sprintf("2 of 3 until %d, 1", february)},
+		"cost":         {"  - {pattern: /z, cost: 5}", "/z", fmt.Sprintf("5 of 8 until %d, 5", epoch+60)},
+		"items":        {"  - {pattern: /z, meters: {credits: {query: p, count: items, times: 2}}}", "/z?p=a", fmt.Sprintf("2 of 3 until %d, 1", february)},
+		"items and a reported meter": {
+			"  - {pattern: /z, cost: {query: p, count: items, times: 5}, meters: {credits: {response_header: Cost}}}",
+			"/z?p=a", fmt.Sprintf("5 of 8 until %d, 5", epoch+60),
+		},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			r, spy := spiedRig(t, test.lines+"\n"+responses)
