@@ -22,8 +22,8 @@ const (
 	// With room for fewer requests than this, the waiting callers ask one after the other, as most of them would be denied.
 	fewRequests = 16
 
-	// At most denialSets*denialWays denials are remembered. If more than denialWays fall into the same set, they
-	// replace each other, which only costs calls.
+	// At most denialSets*denialWays denials are kept for an outage. If more than denialWays fall into the same set, they
+	// replace each other.
 	denialSets = 1 << 14
 	denialWays = 4
 )
@@ -49,10 +49,10 @@ type denials struct {
 	born time.Time // what counts from born is in nanoseconds
 
 	// matterUntil is when the last denial can be dropped, from born on. It is mostly past, and saves the look into
-	// sets, which would wait for memory.
+	// the table, which would wait for memory.
 	matterUntil atomic.Int64
-	sets        [denialSets]denialSet // by the key's hash, so that all denials of a key are in one set
-	// changedAt is when the denials of any key of the set were last outdated, from born on.
+	table       denialTable
+	// changedAt is when the denials of a key were last outdated, from born on. Many keys share an element.
 	changedAt [denialSets]atomic.Int64
 
 	lasting      [denialSets]lastingSet
@@ -61,8 +61,6 @@ type denials struct {
 	deniedKeys      [deniedKeySets]deniedKeySet // see deniedkeys.go
 	overloadedUntil atomic.Int64                // from born on
 }
-
-type denialSet [denialWays]atomic.Pointer[denial]
 
 // A denial is the limiter's answer about a request of a key in a tier. Its life from the moment when it is known:
 //
@@ -120,30 +118,11 @@ func (e *denial) isFresh(now time.Time) bool {
 	return e != nil && e.isValid(now) && (now.Before(e.renewAt) || e.probing.Load())
 }
 
+func (e *denial) isForgotten(now time.Time) bool { return now.Sub(e.validUntil) > renewAfter }
+
 // isEmpty reports whether no denial can matter at now. It may return false for an empty cache.
 func (d *denials) isEmpty(now time.Time) bool {
 	return d == nil || int64(now.Sub(d.born)) > d.matterUntil.Load()
-}
-
-// placeFor returns where the caller is to store e in s, which must be the set of e's key: in the place of an older
-// denial of the same request, else in an empty place, else in that of the denial that ends first. The result is never
-// nil. placeFor stores nothing, and needs no lock.
-func (s *denialSet) placeFor(e *denial) (place *atomic.Pointer[denial]) {
-	var first time.Time // when the denial at place ends; zero if there is none
-	for i := range s {
-		old := s[i].Load()
-		if old != nil && old.key == e.key && old.about == e.about {
-			return &s[i]
-		}
-		var ends time.Time
-		if old != nil {
-			ends = old.validUntil
-		}
-		if place == nil || ends.Before(first) {
-			place, first = &s[i], ends
-		}
-	}
-	return place
 }
 
 // find returns the remembered denial of r, or nil if there is none. Before you repeat the denial ask isValid: the limiter
@@ -153,18 +132,7 @@ func (d *denials) find(r *CheckRequest, now time.Time) *denial {
 	if d.isEmpty(now) || r.readsUsage() {
 		return nil
 	}
-	return d.lookUp(r.counted(), subjectOf(r), now)
-}
-
-func (d *denials) lookUp(key countedKey, about subject, now time.Time) *denial {
-	hash := d.hash(key)
-	set := &d.sets[hash%denialSets]
-	for i := range set {
-		if e := set[i].Load(); e != nil && e.key == hash && e.about == about && now.Sub(e.validUntil) <= renewAfter {
-			return e
-		}
-	}
-	return nil
+	return d.table.find(d.hash(r.counted()), subjectOf(r), now)
 }
 
 // at returns the decision with which a caller is denied at now: it is Cached, and has the waits that are left, with RetryAfter
@@ -294,10 +262,7 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 		next.decision.Subject, next.decision.EarlyRetryAfter = probe.decision.Subject, probe.decision.EarlyRetryAfter
 		next.outdated.Store(true)
 	}
-	set := &d.sets[probe.key%denialSets]
-	for i := range set {
-		set[i].CompareAndSwap(probe, next)
-	}
+	d.table.replace(probe, next)
 	close(probe.probed)
 }
 
@@ -332,7 +297,7 @@ func (d *denials) noteDecision(r *CheckRequest, out *Decision, asked time.Time) 
 // had fewer left, as after a reset. The others stay, so that two denied requests don't keep outdating each other.
 func (d *denials) noteLeft(key countedKey, left uint32, asked time.Time) {
 	if left > 0 && !d.isEmpty(asked) {
-		d.outdateIf(d.hash(key), func(e *denial) bool { return e.left < left })
+		d.table.outdate(d.hash(key), func(e *denial) bool { return e.left < left })
 	}
 }
 
@@ -386,16 +351,7 @@ func (d *denials) outdate(hash uint64) {
 		return
 	}
 	d.changedAt[hash%denialSets].Store(int64(time.Since(d.born)))
-	d.outdateIf(hash, func(*denial) bool { return true })
-}
-
-func (d *denials) outdateIf(hash uint64, pred func(*denial) bool) {
-	set := &d.sets[hash%denialSets]
-	for i := range set {
-		if e := set[i].Load(); e != nil && e.key == hash && pred(e) {
-			e.outdated.Store(true)
-		}
-	}
+	d.table.outdate(hash, func(*denial) bool { return true })
 }
 
 // newDenial returns a denial that the limiter decided at some time between asked and now. The caller must pass it to
@@ -410,10 +366,10 @@ func newDenial(key uint64, about subject, d Decision, asked, now time.Time) *den
 	}
 }
 
-// store puts e in the place of an older denial of the same request. If its set is full, e replaces the denial that ends
-// first. It needs no lock. d must not be nil. Other goroutines read e from then on: change only its atomic fields.
+// store puts e in the place of an older denial of the same request. Other goroutines read e from then on: change only its
+// atomic fields.
 func (d *denials) store(e *denial) {
-	d.sets[e.key%denialSets].placeFor(e).Store(e)
+	d.table.put(e, time.Now())
 	raise(&d.matterUntil, int64(e.validUntil.Add(renewAfter).Sub(d.born)))
 }
 

@@ -66,7 +66,7 @@ func TestFloodOfACostlyRequestCostsOneCallASecond(t *testing.T) {
 	}{
 		"the windows deny": {[]uint32{5}, 1, 5},
 		"a meter denies":   {[]uint32{1}, 500, 5},
-		"two requests":     {[]uint32{4, 5}, 1, 10},
+		"seven requests":   {[]uint32{4, 5, 6, 7, 8, 9, 10}, 1, 35},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFewLeft(t, func(t *testing.T, _ *client.Client, ask func(_, _ uint32) client.Decision, calls func() int) {

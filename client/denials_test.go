@@ -105,8 +105,7 @@ func TestManyDenialsAreRemembered(t *testing.T) {
 				}
 			}
 		}
-		// Of five in a set two at least ask again: 0.002 sets of that many are to be expected.
-		if calls := len(limiter.Calls("Check")); calls > keys+20 {
+		if calls := len(limiter.Calls("Check")); calls != keys+2 {
 			t.Errorf("%d keys, each asked for three times, cost %d calls", keys, calls)
 		}
 	})

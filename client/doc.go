@@ -84,8 +84,8 @@ package client
 //	members and who decides  members.go picks a node, watch.go learns the members, node.go and resolver.go connect to one;
 //	                         countedkey.go says whether a request counts for its key or its organization
 //	a stream for each node   stream.go gathers checks, streamwriter.go sends them, wire.go has their bytes;
-//	                         denials.go spares a node the checks that it has just denied; lookup.go repeats
-//	                         a check whose key the node is still looking up
+//	                         denials.go and denialtable.go spare a node the checks that it has just denied;
+//	                         lookup.go repeats a check whose key the node is still looking up
 //	leases                   slot.go has the holders, renewal.go renews, release.go frees and settles; retrygate.go paces
 //	                         its retries, and unsettled.go logs what fails; lostanswer.go frees a slot that no caller
 //	                         has learned of, and shutdown.go all that are left

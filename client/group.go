@@ -177,7 +177,7 @@ func (d *denials) findGroup(g *group, now time.Time) *denial {
 	}
 	about := d.groupSubject(g)
 	for i := range g.checks {
-		if e := d.lookUp(g.checks[i].counted(), about, now); e != nil && g.isAnsweredBy(e) {
+		if e := d.table.find(d.hash(g.checks[i].counted()), about, now); e != nil && g.isAnsweredBy(e) {
 			return e
 		}
 	}
