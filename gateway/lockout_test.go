@@ -1,12 +1,15 @@
 package gateway_test
 
 import (
+	"context"
 	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -88,6 +91,74 @@ func TestFloodIsLockedOutInEachWindow(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 			}
 		}
+	})
+}
+
+// The lock is over, but the limit that started it has no room yet.
+func TestFloodAfterALockCostsFewCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := files(t, `tiers: {t: {windows: [{limit: 1, per: 1m}], meters: {lockout: [{limit: 1, per: 3s}]}}}`, "on_denial: {lockout: 1}")
+		spy := new(spyLimiter)
+		s.limiter = func(c *client.Client) gateway.Limiter {
+			spy.Limiter = c
+			return spy
+		}
+		r := newRig(t, s)
+		r.wantStatus(t, 200, "/", free)
+		r.wantWait(t, "/", 60)
+		time.Sleep(10 * time.Second)
+		before := spy.calls
+		for range 250 {
+			r.wantStatus(t, 429, "/", free)
+			time.Sleep(20 * time.Millisecond)
+		}
+		// Each second has a strike, a check of the lock, and a new denial. The first denial is one more.
+		if calls := spy.calls - before; calls != 5*3+1 {
+			t.Errorf("%d calls in 5 s", calls)
+		}
+		r.wantUsed(t, free, "lockout", 0)
+	})
+}
+
+// An overtakenLimiter calls overtake before its first Acquire.
+type overtakenLimiter struct {
+	spyLimiter
+	overtake func()
+}
+
+func (l *overtakenLimiter) Acquire(ctx context.Context, req client.AcquireRequest) (client.Grant, error) {
+	if overtake := l.overtake; overtake != nil {
+		l.overtake = nil
+		overtake()
+	}
+	return l.spyLimiter.Acquire(ctx, req)
+}
+
+// Another gateway starts the lock just after this one has cached a denial without a lock.
+func TestFloodLearnsOfAnotherGatewaysLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := files(t, `tiers: {t: {windows: [{limit: 2, per: 1m}], meters: {lockout: [{limit: 1, per: 30s}]}}}`,
+			"on_denial: {lockout: 1}\nroutes: [{pattern: /double, cost: 2}]")
+		other := newRig(t, s)
+		c, err := other.newClient()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		spy := &overtakenLimiter{spyLimiter{Limiter: c}, func() { other.wantWait(t, "/double", 60) }}
+		s.limiter = func(*client.Client) gateway.Limiter { return spy }
+		r := newRig(t, s)
+		r.wantStatus(t, 200, "/", free)
+		time.Sleep(40 * time.Second)
+		r.wantStatus(t, 200, "/", free)
+		for range 40 {
+			r.wantWait(t, "/", 30).wantBody(t, "blocked for a while")
+			time.Sleep(20 * time.Millisecond)
+		}
+		if spy.calls != 5 {
+			t.Errorf("%d calls, want two allowed checks, a denial, a strike and a check of the lock", spy.calls)
+		}
+		other.wantUsed(t, free, "lockout", 1)
 	})
 }
 

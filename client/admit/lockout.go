@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -13,7 +14,8 @@ import (
 	"github.com/overten/sluice/limiter/keyname"
 )
 
-// A Lockout blocks a key for a while after a rate limit has denied it. The zero value blocks nothing.
+// A Lockout blocks a key for a while after a rate limit has denied it. Create one with NewLockout. The
+// zero value blocks nothing.
 //
 // Each denial is a strike, which takes Units of the Meter. The key is locked while that meter is used
 // up. Every request names the meter with 0 units, so the nodes deny it then, and it costs nothing.
@@ -26,6 +28,12 @@ import (
 type Lockout struct {
 	Meter string
 	Units uint32
+	open  *openStrikes
+}
+
+// NewLockout returns a Lockout whose strikes take so many units of a meter.
+func NewLockout(meter string, units uint32) Lockout {
+	return Lockout{Meter: meter, Units: units, open: &openStrikes{seed: maphash.MakeSeed()}}
 }
 
 // lockedOutMessage is the message for a client whose lock lasts at least as long as any other wait.
@@ -117,11 +125,19 @@ func (l Lockout) enforce(ctx context.Context, limiter Limiter, req *Request, v, 
 		if room == 0 || !isStrike(&d) {
 			continue
 		}
-		state, err := l.strike(ctx, limiter, req.checks(), i, &d, room)
+		runs := l.strikeRuns(req.checks(), i, &d, room)
+		if state, isOpen := l.open.find(&runs[0]); isOpen {
+			v.waitForLock(state)
+			continue
+		}
+		state, err := l.strike(ctx, limiter, runs, d.RetryAfter)
 		v.waitForLock(state)
 		if errors.Is(err, client.ErrRunning) { // another request may have locked the key just now
 			now := check(ctx, limiter, new(req.peek()))
 			l.waitForLocks(v, &now)
+			if _, present := now.decisions(); i < len(present) {
+				l.open.add(&runs[0], present[i].Meters[l.Meter], d.RetryAfter)
+			}
 		}
 	}
 }
@@ -132,19 +148,16 @@ func isStrike(d *client.Decision) bool {
 	return d.Reason == client.RateLimited && d.FullRetryAfter == 0 && d.EarlyRetryAfter == 0
 }
 
-// strike counts the denial d against checks[key], and returns the new state of the lockout's meter. room
-// is what that meter had left. The error is client.ErrRunning if this limit has already started a lock.
-func (l Lockout) strike(
-	ctx context.Context, limiter Limiter, checks []client.CheckRequest, key int, d *client.Decision, room uint32,
-) (client.MeterState, error) {
+// strikeRuns returns the reservations that count the denial d against checks[key]. room is what the
+// lockout's meter has left.
+func (l Lockout) strikeRuns(checks []client.CheckRequest, key int, d *client.Decision, room uint32) []client.AcquireRequest {
 	runs := []client.AcquireRequest{l.reservation(checks[key], min(l.Units, room))}
 	if run := &runs[0]; key == 0 && run.Organization != "" {
 		// All keys of this organization share the lock, but a run ID is unique only within one API key.
 		// So name the organization itself, in the form for gateways. Only the gateway sets Request.Organization.
 		run.Key, run.Organization = keyname.OrganizationKey(run.Organization), ""
 	}
-	locks := l.Units >= room
-	if locks {
+	if l.Units >= room {
 		runs[0].RunID = fmt.Sprintf("lockout after the %s limit", cmp.Or(d.DeniedBy, contract.Requests))
 		runs[0].TTL = strikeTTL(d.RetryAfter)
 	}
@@ -154,12 +167,18 @@ func (l Lockout) strike(
 		// Nodes need the key to find the plan of a looked-up organization. It takes nothing.
 		runs = append(runs, l.reservation(checks[0], 0))
 	}
+	return runs
+}
+
+// strike sends runs, and returns the new state of the lockout's meter. The exceeded limit has room again
+// after wait. The error is client.ErrRunning if that limit has already started a lock.
+func (l Lockout) strike(ctx context.Context, limiter Limiter, runs []client.AcquireRequest, wait time.Duration) (client.MeterState, error) {
 	all, err := acquireRuns(ctx, limiter, runs)
 	if err != nil || len(all.Each) == 0 {
 		return client.MeterState{}, err
 	}
 	state := all.Each[0].Decision.Meters[l.Meter]
-	if locks && state.Reset < d.RetryAfter {
+	if startsLock := runs[0].RunID != ""; startsLock && state.Reset < wait {
 		_ = all.Each[0].Lease.Detach(ctx) // at worst the key is locked once more
 		all.Each = all.Each[1:]
 	}
@@ -196,10 +215,18 @@ func (l Lockout) waitForLocks(v, locks *Verdict) {
 	}
 }
 
+// lockWait returns how long the lockout's meter stays used up, or 0 if it has room.
+func lockWait(state client.MeterState) time.Duration {
+	if state.Limit == 0 || state.Remaining > 0 {
+		return 0
+	}
+	return max(state.Reset, state.RetryAfter, state.FullRetryAfter)
+}
+
 // waitForLock makes a denied client wait until the lockout's meter has room, if that is used up.
 func (v *Verdict) waitForLock(state client.MeterState) {
-	lock := max(state.Reset, state.RetryAfter, state.FullRetryAfter)
-	if state.Limit == 0 || state.Remaining > 0 || lock <= v.lock {
+	lock := lockWait(state)
+	if lock <= v.lock {
 		return
 	}
 	d := &v.Decision

@@ -20,7 +20,7 @@ func newLockout(onDenial client.Meters) (l admit.Lockout, _ error) {
 		if len(meters) > 1 || units == 0 {
 			return l, errors.New(`httplimit: Config.OnDenial must take at least 1 unit of one meter, as in client.Meter("lockout", 1)`)
 		}
-		l = admit.Lockout{Meter: name, Units: units}
+		l = admit.NewLockout(name, units)
 	}
 	return l, nil
 }

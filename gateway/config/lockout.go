@@ -21,9 +21,9 @@ func (d *decoder) lockout(f field) (l admit.Lockout) {
 		d.Report(f, "must be %s", form)
 		return l
 	}
-	l.Meter = names[0]
-	d.number(m.Get(l.Meter), admit.MaxCost, &l.Units)
-	return l
+	var units uint32
+	d.number(m.Get(names[0]), admit.MaxCost, &units)
+	return admit.NewLockout(names[0], units)
 }
 
 func (c validator) lockoutProblems() []problem {
