@@ -79,7 +79,6 @@ type denial struct {
 	deniedAnswer
 	left  uint32   // the leastLeft of the answer
 	group AllGrant // the answer if it is about a group; decision then has only the shortest wait
-	units []Meters // what each request of the group asked for; nil unless a meter has denied it
 
 	outdated atomic.Bool   // the units of the key may have changed since: it is no longer valid, whatever validUntil says
 	probing  atomic.Bool   // a caller asks the limiter again

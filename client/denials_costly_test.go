@@ -60,26 +60,27 @@ func withFewLeft(t *testing.T, f func(t *testing.T, c *client.Client, ask func(c
 
 func TestFloodOfACostlyRequestCostsOneCallASecond(t *testing.T) {
 	for name, tt := range map[string]struct {
-		costs []uint32
-		units uint32
-		want  int
+		costs, tokenCounts []uint32
 	}{
-		"the windows deny": {[]uint32{5}, 1, 5},
-		"a meter denies":   {[]uint32{1}, 500, 5},
-		"seven requests":   {[]uint32{4, 5, 6, 7, 8, 9, 10}, 1, 35},
+		"the windows deny":     {[]uint32{5}, []uint32{1}},
+		"a meter denies":       {[]uint32{1}, []uint32{500}},
+		"seven costs":          {[]uint32{4, 5, 6, 7, 8, 9, 10}, []uint32{1}},
+		"six counts of tokens": {[]uint32{1}, []uint32{400, 500, 600, 700, 800, 900}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFewLeft(t, func(t *testing.T, _ *client.Client, ask func(_, _ uint32) client.Decision, calls func() int) {
+				requests := len(tt.costs) * len(tt.tokenCounts)
 				for range 250 {
-					for _, cost := range tt.costs {
-						if d := ask(cost, tt.units); d.Reason != client.RateLimited || d.Remaining != 3 || d.Meters["tokens"].Remaining != 300 {
+					for i := range requests {
+						d := ask(tt.costs[i%len(tt.costs)], tt.tokenCounts[i%len(tt.tokenCounts)])
+						if d.Reason != client.RateLimited || d.Remaining != 3 || d.Meters["tokens"].Remaining != 300 {
 							t.Fatalf("%+v", d)
 						}
 					}
 					time.Sleep(20 * time.Millisecond)
 				}
-				if got := calls(); got != tt.want {
-					t.Errorf("%d calls in 5 s, want %d", got, tt.want)
+				if got := calls(); got != 5*requests {
+					t.Errorf("%d calls in 5 s, want %d", got, 5*requests)
 				}
 			})
 		})

@@ -140,10 +140,10 @@ func grantOf(d Decision) Grant {
 	return Grant{Granted: d.Allowed, RetryAfter: d.RetryAfter, Reason: d.Reason, Exactness: d.Exactness, Decision: d, Subject: d.Subject}
 }
 
-// groupSubject returns what calls must have in common to get the same denial: their keys, tiers,
-// quotas, costs, Explain and the names of their meters. The meters' units are left out, because they differ
-// for each request to a model, and don't matter while a request window denies the call.
-func (d *denials) groupSubject(g *group) subject {
+// groupSubjects returns what calls must have in common to get the same denial. If a request window denies
+// them, that is their keys, tiers, quotas, costs, Explain and the names of their meters. The meters' units,
+// which differ for each request to a model, matter only if a meter denies them.
+func (d *denials) groupSubjects(g *group) (ofWindows, ofMeter subject) {
 	var h maphash.Hash
 	h.SetSeed(d.seed)
 	write := func(s string) {
@@ -167,7 +167,13 @@ func (d *denials) groupSubject(g *group) subject {
 		}
 		write("")
 	}
-	return subject{group: h.Sum64() | 1}
+	ofWindows.group = h.Sum64() | 1
+	for i := range g.checks {
+		for _, units := range g.checks[i].Meters.All() {
+			maphash.WriteComparable(&h, units)
+		}
+	}
+	return ofWindows, subject{group: h.Sum64() | 1}
 }
 
 // findGroup is as find for a group. Its denial is kept under the key with the longest wait.
@@ -175,21 +181,17 @@ func (d *denials) findGroup(g *group, now time.Time) *denial {
 	if d.isEmpty(now) || !g.repeatable {
 		return nil
 	}
-	about := d.groupSubject(g)
+	ofWindows, ofMeter := d.groupSubjects(g)
 	for i := range g.checks {
-		if e := d.table.find(d.hash(g.checks[i].counted()), about, now); e != nil && g.isAnsweredBy(e) {
+		hash := d.hash(g.checks[i].counted())
+		if e := d.table.find(hash, ofWindows, now); e != nil && !g.exceedsAMeter(e.group) {
+			return e
+		}
+		if e := d.table.find(hash, ofMeter, now); e != nil && !g.hasMinimums() {
 			return e
 		}
 	}
 	return nil
-}
-
-// isAnsweredBy reports whether g gets the denial e, which has its subject.
-func (g *group) isAnsweredBy(e *denial) bool {
-	if e.units != nil {
-		return slices.EqualFunc(g.checks, e.units, func(r CheckRequest, units Meters) bool { return r.Meters == units }) && !g.hasMinimums()
-	}
-	return !g.exceedsAMeter(e.group)
 }
 
 func (g *group) hasMinimums() bool {
@@ -234,12 +236,12 @@ func (d *denials) rememberGroup(g *group, answer AllGrant, asked time.Time) {
 	if !denial.isRememberable() || !byWindows && !byMeter {
 		return
 	}
-	now := time.Now()
-	e := newDenial(d.hash(g.checks[tightest].counted()), d.groupSubject(g), Decision{RetryAfter: min(shortest, denial.RetryAfter)}, asked, now)
-	e.group, e.left = answer.aged(0), denial.leastLeft()
-	for i := 0; byMeter && i < len(g.checks); i++ {
-		e.units = append(e.units, g.checks[i].Meters)
+	about, ofMeter := d.groupSubjects(g)
+	if byMeter {
+		about = ofMeter
 	}
+	e := newDenial(d.hash(g.checks[tightest].counted()), about, Decision{RetryAfter: min(shortest, denial.RetryAfter)}, asked, time.Now())
+	e.group, e.left = answer.aged(0), denial.leastLeft()
 	d.storeUnlessChanged(e, asked)
 }
 
