@@ -8,7 +8,7 @@ import (
 	"github.com/overten/sluice/client"
 )
 
-// recheckAfter is how long a strike is taken to be open without asking the nodes. After that, one request asks, and
+// recheckAfter is how long a strike is assumed to be open without asking the nodes. After that, one request asks, and
 // the others rely on the old answer for at most as long again.
 const recheckAfter = time.Second
 
