@@ -52,10 +52,9 @@ func (t *denialTable) outdate(hash uint64, pred func(*denial) bool) {
 // put adds e in place of an older denial of the same request.
 func (t *denialTable) put(e *denial, now time.Time) {
 	t.update(e.key, func(set denialSet) denialSet {
-		set = slices.DeleteFunc(set, func(old denialEntry) bool {
-			return old.hash == e.key && old.about == e.about || old.isForgotten(now)
-		})
-		if len(set) == maxOfSet {
+		set = slices.DeleteFunc(set, func(old denialEntry) bool { return old.hash == e.key && old.about == e.about })
+		// All denials are forgotten at about the same age, so it is enough to look at the oldest.
+		for len(set) == maxOfSet || len(set) > 0 && set[0].isForgotten(now) {
 			set = slices.Delete(set, 0, 1)
 		}
 		return append(set, denialEntry{e.key, e})
