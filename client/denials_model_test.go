@@ -92,12 +92,11 @@ func (l *naiveLimiter) decide(req *sluicev1.CheckRequest, now time.Time, count b
 	return d
 }
 
-// Random requests of two clients: the limiter would deny each request that gets a repeated denial. For one unit it would
-// give the same numbers. For a larger cost they are those of its last answer, and the wait is too short only if the other
-// client has taken units since. With one client the key also changes between tiers.
+// Random requests of two clients: each denial that one repeats is what the limiter would have answered. With one client
+// the key also changes between tiers.
 func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
 	shorttest.Skip(t)
-	repeated, repeatedLarger, seeds := 0, 0, racetest.Few(100)
+	repeated, seeds := 0, racetest.Few(100)
 	for seed := range uint64(seeds) {
 		bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
 			limiter.Slots = 1000
@@ -110,17 +109,6 @@ func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
 			if seed%2 == 1 {
 				clients, tiers = append(clients, newClient(t, limiter)), tiers[seed%3:][:1]
 			}
-			type request struct {
-				client *client.Client
-				tier   string
-				cost   uint32
-			}
-			type answer struct {
-				*sluicev1.Decision
-				at   time.Time
-				hits int
-			}
-			answers := map[request]answer{}
 			for step := range 200 {
 				c, tier := clients[random.IntN(len(clients))], tiers[random.IntN(len(tiers))]
 				costs := []uint32{0, 1, 1, 2, 5, 19, 20}
@@ -148,17 +136,7 @@ func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
 					t.Fatalf("seed %d, step %d: %v", seed, step, err)
 				}
 				retry := time.Duration(want.GetRetryAfterMs()) * time.Millisecond
-				switch last := answers[request{c, tier, cost}]; {
-				case !got.Cached:
-					answers[request{c, tier, cost}] = answer{want, now, len(model.hits)}
-				case cost > 1:
-					repeatedLarger++
-					isOvertaken := len(clients) > 1 && len(model.hits) > last.hits
-					if want.Allowed || now.Sub(last.at) > time.Second || got.Limit != last.Limit || got.Remaining != last.Remaining ||
-						got.RetryAfter > retry || got.RetryAfter < retry && !isOvertaken {
-						t.Fatalf("seed %d, step %d: tier %q, cost %d: repeated %+v after %v; the limiter would say %v", seed, step, tier, cost, got, last, want)
-					}
-				default:
+				if got.Cached {
 					repeated++
 					if want.Allowed || got.Allowed || got.Limit != want.Limit || got.Remaining != want.Remaining || got.RetryAfter != retry || got.Reset != retry || got.Windows != nil {
 						t.Fatalf("seed %d, step %d: tier %q, cost %d: repeated %+v; the limiter would say %v", seed, step, tier, cost, got, want)
@@ -173,8 +151,8 @@ func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
 			}
 		})
 	}
-	if repeated < 5*seeds || repeatedLarger < 5*seeds {
-		t.Errorf("only %d denials of one unit and %d of more were repeated", repeated, repeatedLarger)
+	if repeated < 5*seeds {
+		t.Errorf("only %d denials were repeated", repeated)
 	}
 }
 

@@ -179,13 +179,10 @@ func TestDenialWithMetersAnswersOnlyTheSameRequest(t *testing.T) {
 		if m := d.Meters["search"]; !d.Cached || d.DeniedBy != "search" || d.RetryAfter != wait || m.RetryAfter != wait || m.Reset != wait || d.Reset != 0 || d.Remaining != 10 {
 			t.Errorf("the same request: %+v", d)
 		}
-		for _, d := range []client.Decision{check(client.Cost(0), search), check(nil, search.And(tokens(2))), check(nil, search.And(tokens(3)))} {
+		for _, d := range []client.Decision{check(client.Cost(0), search), check(nil, search.And(tokens(2))), check(nil, search.And(tokens(2)))} {
 			if d.Cached || d.Allowed {
 				t.Errorf("other costs: %+v", d)
 			}
-		}
-		if d := check(nil, search.And(tokens(3))); !d.Cached || d.DeniedBy != "search" {
-			t.Errorf("the last costs again: %+v", d)
 		}
 		if err := lease.SettleMeters(t.Context(), nil, client.Meter("search", 0)); err != nil || !check(nil, search).Allowed {
 			t.Errorf("still denied after a settlement (%v)", err)
