@@ -35,8 +35,8 @@ type Decision struct {
 	// Subject says whether the key or its organization is the cause of a denial.
 	Subject Subject `json:",omitzero"`
 	// Shadow says that the key's tier is a dry run. Such a tier counts nothing of a call in which any key has a
-	// WouldDeny. If a key and its organization differ in this, Shadow describes the tier that Limit comes
-	// from. That is the enforced tier, unless it has no request limit.
+	// WouldDeny. If only one of a key and its organization is in a dry run, Shadow and Limit both describe the
+	// enforced tier. They describe the dry run only if the enforced tier has no request limit.
 	Shadow bool `json:",omitzero"`
 	// DeniedCalendar is CalendarDay or CalendarMonth if the request must wait until such a quota renews,
 	// at ResetAt. Otherwise it is Sliding.

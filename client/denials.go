@@ -19,25 +19,26 @@ const (
 	// valid they repeat it instead.
 	probeWait = 50 * time.Millisecond
 
-	// With room for fewer requests than this, the waiting callers ask one after the other, as most of them would be denied.
+	// If the key has room for fewer requests than this, the callers that waited for a probe call the
+	// limiter one at a time. Most of them will be denied, and can share one answer.
 	fewRequests = 16
 
-	// At most denialSets*denialWays denials are kept for an outage. If more than denialWays fall into the same set, they
-	// replace each other.
+	// These are the dimensions of the table of lasting denials, which is used during an outage.
 	denialSets = 1 << 14
 	denialWays = 4
 )
 
-// denials remembers the requests that were rate limited, so that a flood of one request costs the limiter about one call a
-// second, whatever the number of callers. Without the probe, for which the others wait when a denial ends, it would be 9 to
-// 40 calls.
+// denials caches the decisions for rate-limited requests. A flood of one request then costs the
+// limiter about one call a second, whatever the number of callers. Without the probe, for which the
+// others wait when a denial ends, it would be 9 to 40 calls.
 //
-// The invariant: a denial answers only requests with the same costs, and only until its wait ends. Other requests can
-// make that wait longer, but never shorter. What does make it shorter, such as a settlement, outdates the denial if this
-// client does it, and is otherwise noticed after renewAfter.
+// A denial answers only requests with the same costs, and only until its wait ends. Other requests
+// can make that wait longer, but never shorter. A settlement or a reset can make it shorter. If this
+// client settles, it marks the denial as outdated. Otherwise it notices after renewAfter.
 //
-// The numbers in the denial of one unit stay exact, because no request of its tier can pass. With a larger cost or with
-// meters they can be about renewAfter old: units leave the window, and other clients' cheaper requests may pass.
+// The denial of one unit stays exact, because no other request can pass before its wait ends. That
+// isn't true for a larger cost: a cheaper request may pass through another client, and change the
+// remaining units and the wait. Such a denial is therefore repeated only during a flood.
 //
 // Calls about several keys, runs and reservations have their denials here too: see group.go. A second table keeps denials
 // for as long as their wait, for use in an outage: see lastingdenials.go.
@@ -52,7 +53,8 @@ type denials struct {
 	// the table, which would wait for memory.
 	matterUntil atomic.Int64
 	table       denialTable
-	// changedAt is when the denials of a key were last outdated, from born on. Many keys share an element.
+	// changedAt is when a key's denials were last marked as outdated, in nanoseconds since born. It is
+	// indexed by the key's hash, so several keys share an element.
 	changedAt [denialSets]atomic.Int64
 
 	lasting      [denialSets]lastingSet
@@ -77,7 +79,10 @@ type denial struct {
 	renewAt, validUntil time.Time
 	graceUntil          time.Time
 	deniedAnswer
-	left  uint32   // the leastLeft of the answer
+	left uint32 // the fewest units that any of the request's limits had left
+	// flood is set if the denial may be repeated only during a flood. Each denial of the same request
+	// takes it over from the previous one.
+	flood *floodDetector
 	group AllGrant // the answer if it is about a group; decision then has only the shortest wait
 
 	outdated atomic.Bool   // the units of the key may have changed since: it is no longer valid, whatever validUntil says
@@ -114,7 +119,20 @@ func (e *denial) isValid(now time.Time) bool {
 
 // isFresh reports whether a caller can repeat e at now without becoming its probe. e may be nil.
 func (e *denial) isFresh(now time.Time) bool {
-	return e != nil && e.isValid(now) && (now.Before(e.renewAt) || e.probing.Load())
+	return e != nil && e.isValid(now) && e.isRepeatable(now) && (now.Before(e.renewAt) || e.probing.Load())
+}
+
+// isRepeatable reports false for a denial that is meant for floods, unless there is one now.
+func (e *denial) isRepeatable(now time.Time) bool { return e.flood == nil || e.flood.isFlood(now) }
+
+// costsOneUnit reports whether r needs at most one unit of each limit.
+func (r *CheckRequest) costsOneUnit() bool {
+	for _, units := range r.Meters.All() {
+		if units > 1 {
+			return false
+		}
+	}
+	return r.Cost == nil || *r.Cost <= 1
 }
 
 func (e *denial) isForgotten(now time.Time) bool { return now.Sub(e.validUntil) > renewAfter }
@@ -194,8 +212,8 @@ func (d *Decision) leastLeft() uint32 {
 	return least
 }
 
-// requestsLeft returns how many requests with the costs of about fit into what is left. It assumes a cost of 1 for a
-// limit that about doesn't name.
+// requestsLeft returns how many more requests like about would fit into the remaining units. The
+// subject of a group has no costs, and counts as one unit of each limit.
 func (d *Decision) requestsLeft(about subject) uint32 {
 	least := d.unitsLeft() / max(1, about.cost)
 	for name, m := range d.Meters {
@@ -217,8 +235,11 @@ func awaitProbe(ctx context.Context, find func(now time.Time) *denial, limit *ti
 	var timeout <-chan time.Time
 	for now = limit.begun; ; now = time.Now() {
 		e := find(now)
+		if isFirstPass := timeout == nil; isFirstPass && e != nil && e.flood != nil {
+			e.flood.add(now)
+		}
 		switch {
-		case e == nil:
+		case e == nil || !e.isRepeatable(now):
 			return nil, nil, now
 		case now.Before(e.renewAt) && e.isValid(now):
 			return e, nil, now
@@ -241,11 +262,13 @@ func awaitProbe(ctx context.Context, find func(now time.Time) *denial, limit *ti
 	}
 }
 
-// endProbe removes probe from the cache and wakes the callers that wait for it. It needs no lock, and does not block. Call it
-// once for each probe that awaitProbe returned. The limiter was asked at asked, and answer, which may be undecided, was known
-// at now. If answer is a denial, noteDecision must have stored it before: the others repeat it. If the probe took the last unit
-// at a cost of 1, the others are denied too. If there is room for few requests, one of the others becomes the next probe.
-// Otherwise all of them ask the limiter.
+// endProbe removes probe from the cache and wakes the callers that wait for it. Call it once for each
+// probe that awaitProbe returned. The call was sent at asked, and answer, which may be undecided,
+// arrived at now. What the waiting callers do depends on the answer:
+//   - If it is a denial, they repeat it. noteDecision must have stored it before.
+//   - If the probe had a cost of 1 and took the last unit, they are denied too.
+//   - If there is room for only a few requests, one of them becomes the next probe.
+//   - Otherwise all of them call the limiter.
 func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time) {
 	allowed := answer.Decided() && answer.Allowed                                   // and not only by the fail policy
 	tookLast := answer.Meters == nil && answer.unitsLeft() == 0 && answer.Reset > 0 // a shadow tier has no Reset then
@@ -257,7 +280,7 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 		d.store(newDenial(probe.key, probe.about, answer.nextDenial(probe.decision.Subject), asked, now))
 	case allowed && answer.requestsLeft(probe.about) < fewRequests:
 		// It is not valid any more, so no caller repeats it: the first that finds it is the next probe.
-		next = &denial{key: probe.key, about: probe.about, validUntil: now, probed: make(chan struct{})}
+		next = &denial{key: probe.key, about: probe.about, validUntil: now, flood: probe.flood, probed: make(chan struct{})}
 		next.decision.Subject, next.decision.EarlyRetryAfter = probe.decision.Subject, probe.decision.EarlyRetryAfter
 		next.outdated.Store(true)
 	}
@@ -278,9 +301,8 @@ func (d *Decision) nextDenial(subject Subject) Decision {
 	return denial
 }
 
-// noteDecision must be called with each decision out that the limiter, asked at asked, has made about r, but not with
-// one by the fail policy or from this cache. It remembers denials, and outdates those of the key that out
-// contradicts. d may be nil. The caller may change r and out afterwards.
+// noteDecision updates the cache with out, a node's decision about r in a call that was sent at
+// asked. Don't call it with decisions of the fail policy or of this cache. d may be nil.
 func (d *denials) noteDecision(r *CheckRequest, out *Decision, asked time.Time) {
 	d.updateLasting(r, out, asked)
 	if out.Allowed {
@@ -292,15 +314,16 @@ func (d *denials) noteDecision(r *CheckRequest, out *Decision, asked time.Time) 
 	d.remember(r, out, asked)
 }
 
-// noteLeft takes note that a call made at asked was denied with so many units left. It outdates the key's denials that
-// had fewer left, as after a reset. The others stay, so that two denied requests don't keep outdating each other.
+// noteLeft handles a denial that reports left remaining units. Cached denials of the key that report
+// fewer are marked as outdated, because the key has gained room, for example by a reset. The others
+// stay valid, or two denied requests would keep invalidating each other.
 func (d *denials) noteLeft(key countedKey, left uint32, asked time.Time) {
 	if left > 0 && !d.isEmpty(asked) {
 		d.table.outdate(d.hash(key), func(e *denial) bool { return e.left < left })
 	}
 }
 
-// remember keeps out, the denial of r, if it can be repeated.
+// remember caches the decision out for the request r, if it is a denial that can be repeated.
 func (d *denials) remember(r *CheckRequest, out *Decision, asked time.Time) {
 	if d == nil || r.readsUsage() || !out.isRememberable() {
 		return
@@ -309,11 +332,24 @@ func (d *denials) remember(r *CheckRequest, out *Decision, asked time.Time) {
 	about.tier, about.quota = strings.Clone(about.tier), strings.Clone(about.quota)
 	e := newDenial(d.hash(r.counted()), about, *out, asked, time.Now())
 	e.decision.age(0) // the caller keeps out
+	if !r.costsOneUnit() || e.left > 0 {
+		d.restrictToFloods(e, asked)
+	}
 	d.storeUnlessChanged(e, asked)
 }
 
-// isRememberable reports whether d is a denial that holds until its wait is over. If units are left and open
-// reservations hold the rest, the request may fit at any moment.
+// restrictToFloods makes e, which isn't stored yet, a denial that is repeated only during a flood.
+func (d *denials) restrictToFloods(e *denial, now time.Time) {
+	if old := d.table.find(e.key, e.about, now); old != nil {
+		e.flood = old.flood
+	}
+	if e.flood == nil {
+		e.flood = &floodDetector{start: now}
+	}
+}
+
+// isRememberable reports whether d is a denial that holds until its wait is over. It doesn't if some
+// units are left and open reservations hold the rest, because the request may then fit at any moment.
 func (d *Decision) isRememberable() bool {
 	isReserved := d.EarlyRetryAfter > 0 || d.Meters[d.DeniedBy].Reserved > 0
 	return d.Decided() && !d.Allowed && d.Reason == RateLimited && d.RetryAfter > 0 && d.FullRetryAfter == 0 &&
@@ -365,8 +401,7 @@ func newDenial(key uint64, about subject, d Decision, asked, now time.Time) *den
 	}
 }
 
-// store puts e in the place of an older denial of the same request. Other goroutines read e from then on: change only its
-// atomic fields.
+// store adds e to the table. Other goroutines read e from then on, so only its atomic fields may change.
 func (d *denials) store(e *denial) {
 	d.table.put(e, time.Now())
 	raise(&d.matterUntil, int64(e.validUntil.Add(renewAfter).Sub(d.born)))

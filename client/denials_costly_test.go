@@ -32,9 +32,11 @@ var costlyCalls = map[string]costlyCall{
 	},
 }
 
+type askFunc func(cost, tokenCount uint32) client.Decision
+
 // withFewLeft runs f for each kind of call, after k has used 7 of its 10 units and 700 of its 1000 tokens.
 // ask makes that call, and calls returns how many have reached the limiter.
-func withFewLeft(t *testing.T, f func(t *testing.T, c *client.Client, ask func(cost, tokenCount uint32) client.Decision, calls func() int)) {
+func withFewLeft(t *testing.T, f func(t *testing.T, c *client.Client, ask askFunc, calls func() int)) {
 	t.Helper()
 	for method, call := range costlyCalls {
 		t.Run(method, func(t *testing.T) {
@@ -68,31 +70,44 @@ func TestFloodOfACostlyRequestCostsOneCallASecond(t *testing.T) {
 		"six counts of tokens": {[]uint32{1}, []uint32{400, 500, 600, 700, 800, 900}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withFewLeft(t, func(t *testing.T, _ *client.Client, ask func(_, _ uint32) client.Decision, calls func() int) {
+			withFewLeft(t, func(t *testing.T, _ *client.Client, ask askFunc, calls func() int) {
 				requests := len(tt.costs) * len(tt.tokenCounts)
-				for range 250 {
-					for i := range requests {
-						d := ask(tt.costs[i%len(tt.costs)], tt.tokenCounts[i%len(tt.tokenCounts)])
-						if d.Reason != client.RateLimited || d.Remaining != 3 || d.Meters["tokens"].Remaining != 300 {
-							t.Fatalf("%+v", d)
+				flood := func(rounds int) {
+					for range rounds {
+						for i := range requests {
+							d := ask(tt.costs[i%len(tt.costs)], tt.tokenCounts[i%len(tt.tokenCounts)])
+							if d.Reason != client.RateLimited || d.Remaining != 3 || d.Meters["tokens"].Remaining != 300 {
+								t.Fatalf("%+v", d)
+							}
 						}
+						time.Sleep(20 * time.Millisecond)
 					}
-					time.Sleep(20 * time.Millisecond)
 				}
-				if got := calls(); got != 5*requests {
-					t.Errorf("%d calls in 5 s, want %d", got, 5*requests)
+				if flood(50); calls() != 13*requests {
+					t.Errorf("%d calls until the flood was detected, want %d", calls(), 13*requests)
+				}
+				before := calls()
+				if flood(250); calls()-before != 5*requests {
+					t.Errorf("%d calls in 5 s, want %d", calls()-before, 5*requests)
 				}
 			})
 		})
 	}
 }
 
+var deniedRequests = map[string]struct{ cost, units uint32 }{
+	"the windows deny": {5, 300},
+	"a meter denies":   {2, 500},
+}
+
 func TestDenialOfACostlyRequestLetsCheaperOnesPass(t *testing.T) {
-	for name, tt := range map[string]struct{ cost, units uint32 }{"the windows deny": {5, 300}, "a meter denies": {2, 500}} {
+	for name, tt := range deniedRequests {
 		t.Run(name, func(t *testing.T) {
-			withFewLeft(t, func(t *testing.T, _ *client.Client, ask func(_, _ uint32) client.Decision, _ func() int) {
-				if ask(tt.cost, tt.units).Cached || !ask(tt.cost, tt.units).Cached {
-					t.Fatal("the denial isn't repeated")
+			withFewLeft(t, func(t *testing.T, _ *client.Client, ask askFunc, _ func() int) {
+				for i := range 20 {
+					if d := ask(tt.cost, tt.units); d.Cached != (i > 10) {
+						t.Fatalf("request %d of a burst: %+v", i, d)
+					}
 				}
 				if d := ask(2, 300); !d.Allowed {
 					t.Errorf("a request that fits: %+v", d)
@@ -105,11 +120,31 @@ func TestDenialOfACostlyRequestLetsCheaperOnesPass(t *testing.T) {
 	}
 }
 
+// Another client's cheaper request could change the numbers at any moment.
+func TestCostlyRequestGetsFreshNumbersOnceItsFloodIsOver(t *testing.T) {
+	for name, tt := range deniedRequests {
+		t.Run(name, func(t *testing.T) {
+			withFewLeft(t, func(t *testing.T, _ *client.Client, ask askFunc, _ func() int) {
+				for range 100 {
+					ask(tt.cost, tt.units)
+				}
+				time.Sleep(1100 * time.Millisecond)
+				for i := range 50 {
+					if d := ask(tt.cost, tt.units); d.Allowed || d.Cached {
+						t.Fatalf("request %d at ten a second: %+v", i, d)
+					}
+					time.Sleep(100 * time.Millisecond)
+				}
+			})
+		})
+	}
+}
+
 // Another client may settle the reservation at any moment.
 func TestCostlyRequestThatWaitsForAReservationIsAlwaysSent(t *testing.T) {
-	withFewLeft(t, func(t *testing.T, c *client.Client, ask func(_, _ uint32) client.Decision, _ func() int) {
+	withFewLeft(t, func(t *testing.T, c *client.Client, ask askFunc, _ func() int) {
 		acquire(t, c, client.AcquireRequest{Key: "k", RequestCost: client.Cost(1), Meters: tokens(200), WithoutSlot: true})
-		for range 2 {
+		for range 20 {
 			if d := ask(1, 250); d.Reason != client.RateLimited || d.Cached {
 				t.Errorf("%+v", d)
 			}
@@ -142,8 +177,8 @@ func TestCallersOfACostlyRequestTakeTurns(t *testing.T) {
 			limiter.Decide = func(req *sluicev1.CheckRequest) *sluicev1.Decision { return model.decide(req, time.Now(), true) }
 			limiter.After("Check", during(func() { time.Sleep(time.Millisecond) }))
 			c, costly := newClient(t, limiter), client.CheckRequest{Key: "k", Cost: client.Cost(100)}
-			for _, allowed := range []bool{true, false} {
-				if d, err := c.Check(t.Context(), costly); err != nil || d.Allowed != allowed {
+			for i := range 30 {
+				if d, err := c.Check(t.Context(), costly); err != nil || d.Allowed != (i == 0) {
 					t.Fatalf("%+v, %v", d, err)
 				}
 			}

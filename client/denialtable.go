@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// The table holds up to 65,536 denials. A set is large because all denials of a key share one, and a key has a denial
-// for each cost and each item that it asks for. If a set is full, its oldest denial is dropped, which only costs calls.
+// The table holds up to 65,536 denials, in sets that are chosen by the key's hash. Sets are large
+// because one key can have a denial for each of many costs or items. A full set drops its oldest
+// denial, whose request then goes to a node again.
 const tableSets, maxOfSet = 1024, 64
 
-// A denialTable finds denials by the hash of their key. It is safe for concurrent use: a set is never changed, but
-// replaced with a copy.
+// A denialTable finds denials by the hash of their key. Sets are copy-on-write, so it is safe for
+// concurrent use.
 type denialTable [tableSets]atomic.Pointer[denialSet]
 
 // A denialSet lists denials, the oldest first.
@@ -74,7 +75,8 @@ func (t *denialTable) replace(old, next *denial) {
 	})
 }
 
-// update replaces a key's set with what change makes of a copy. change may be called more than once.
+// update calls change with a copy of the key's set, and stores the result. If another goroutine has
+// replaced the set meanwhile, it tries again.
 func (t *denialTable) update(hash uint64, change func(denialSet) denialSet) {
 	for place := &t[hash%tableSets]; ; {
 		var set denialSet

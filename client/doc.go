@@ -83,8 +83,10 @@ package client
 //	retries                  idempotency.go makes a retried check count once, and retrybudget.go limits retries
 //	members and who decides  members.go picks a node, watch.go learns the members, node.go and resolver.go connect to one;
 //	                         countedkey.go says whether a request counts for its key or its organization
-//	a stream for each node   stream.go gathers checks, streamwriter.go sends them, wire.go has their bytes;
-//	                         denials.go and denialtable.go spare a node the checks that it has just denied;
+//	a stream for each node   stream.go gathers checks, streamwriter.go sends them, wire.go encodes them,
+//	                         and wireresponse.go decodes the responses;
+//	                         denials.go and denialtable.go spare a node the checks that it has just denied,
+//	                         and flood.go tells a flood from a retry;
 //	                         lookup.go repeats a check whose key the node is still looking up
 //	leases                   slot.go has the holders, renewal.go renews, release.go frees and settles; retrygate.go paces
 //	                         its retries, and unsettled.go logs what fails; lostanswer.go frees a slot that no caller

@@ -140,9 +140,10 @@ func grantOf(d Decision) Grant {
 	return Grant{Granted: d.Allowed, RetryAfter: d.RetryAfter, Reason: d.Reason, Exactness: d.Exactness, Decision: d, Subject: d.Subject}
 }
 
-// groupSubjects returns what calls must have in common to get the same denial. If a request window denies
-// them, that is their keys, tiers, quotas, costs, Explain and the names of their meters. The meters' units,
-// which differ for each request to a model, matter only if a meter denies them.
+// groupSubjects returns the two cache keys of a group. ofWindows is for a denial by a request window.
+// It covers the keys, tiers, quotas, costs, Explain and the names of the meters, but not the meters'
+// units, which differ for each request to an AI model. ofMeter is for a denial by a meter, and covers
+// those units too.
 func (d *denials) groupSubjects(g *group) (ofWindows, ofMeter subject) {
 	var h maphash.Hash
 	h.SetSeed(d.seed)
@@ -176,7 +177,8 @@ func (d *denials) groupSubjects(g *group) (ofWindows, ofMeter subject) {
 	return ofWindows, subject{group: h.Sum64() | 1}
 }
 
-// findGroup is as find for a group. Its denial is kept under the key with the longest wait.
+// findGroup is like find, for a group. It searches all of the group's keys, because a denial is stored
+// under the one that has to wait longest.
 func (d *denials) findGroup(g *group, now time.Time) *denial {
 	if d.isEmpty(now) || !g.repeatable {
 		return nil
@@ -240,8 +242,12 @@ func (d *denials) rememberGroup(g *group, answer AllGrant, asked time.Time) {
 	if byMeter {
 		about = ofMeter
 	}
-	e := newDenial(d.hash(g.checks[tightest].counted()), about, Decision{RetryAfter: min(shortest, denial.RetryAfter)}, asked, time.Now())
+	denied, wait := &g.checks[tightest], min(shortest, denial.RetryAfter)
+	e := newDenial(d.hash(denied.counted()), about, Decision{RetryAfter: wait}, asked, time.Now())
 	e.group, e.left = answer.aged(0), denial.leastLeft()
+	if byWindows && denial.Remaining > 0 || byMeter && denied.unitsNeeded(denial.DeniedBy) > 1 {
+		d.restrictToFloods(e, asked)
+	}
 	d.storeUnlessChanged(e, asked)
 }
 

@@ -216,8 +216,8 @@ func (m MeterState) standing() standing {
 	return standing{allowed, !allowed && m.RetryAfter <= 0, m.RetryAfter, unitsLeft(m.Limit, m.Remaining), m.Reset, false}
 }
 
-// withShadowMeters returns the enforced meters, plus each shadow meter that has no enforced limit. It
-// changes the map enforced.
+// withShadowMeters adds the meters of a dry run to enforced, and returns that map. It skips the
+// meters that already have an enforced limit.
 func withShadowMeters(enforced, shadow map[string]MeterState) map[string]MeterState {
 	if enforced == nil {
 		return shadow

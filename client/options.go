@@ -119,11 +119,11 @@ func WithLogger(l *slog.Logger) Option {
 
 // WithoutDenyCache sends every call to the limiter, and remembers no denial.
 //
-// Without this option the client remembers that a request was rate limited, and repeats that denial ([Decision].Cached) to
-// requests of the same key, tier and costs until its wait is over. About once a second one call is sent to the limiter, so a
-// flood of one request costs the limiter one call a second, whatever the number of callers. This applies to checks, CheckAll,
-// runs and reservations. A request is always sent if units are left and open reservations hold the rest. So is an Acquire
-// that may join a run.
+// Without this option the client caches a rate-limited decision, and returns it ([Decision].Cached) for
+// requests with the same key, tier and costs until its wait is over. A flood of one request then costs
+// the limiter about one call a second, whatever the number of callers. This applies to checks, CheckAll,
+// runs and reservations. If a cheaper request could still pass and change the numbers, the cache is used
+// only while the request comes more than ten times a second. An Acquire that may join a run is always sent.
 //
 // If a call gets no decision, a remembered denial takes the place of the fail policy until its wait is over. It then covers
 // every request of the tier that needs at least as much of the same limit. Up to 65,536 denials are kept, by hashes of

@@ -49,7 +49,8 @@ func (out *responder) facts(status int) template.Facts {
 	return out.factsOf(&verdict, nil)
 }
 
-// factsOf is like facts, for a result of correctedVerdict. It appends the windows to room, which may be nil.
+// factsOf returns the values for templates, given the result of correctedVerdict. room is an optional
+// buffer for the list of windows.
 func (out *responder) factsOf(v *admit.Verdict, room []template.Window) template.Facts {
 	c := &out.match.caller
 	facts := template.Facts{Cause: template.Cause{Error: out.errorCode}, Now: out.decided}

@@ -402,17 +402,10 @@ func TestWindowsAreListedOnlyIfATemplateNeedsThem(t *testing.T) {
 func TestAFloodWithTemplatesCostsACallASecond(t *testing.T) {
 	const responses = "responses: [{when: {reason: rate_limited}, status: 402, body: '${used} of ${limit} until ${reset}, ${requests.calendar_day.used}'}]\n"
 	for name, test := range map[string]struct{ lines, path, body string }{
-		"plain":        {"", "/", fmt.Sprintf("8 of 8 until %d, 8", epoch+60)},
-		"meter":        {"", "/paid", fmt.Sprintf("3 of 3 until %d, 3", february)},
-		"also":         {"", "/port?p=1", fmt.Sprintf("1 of 1 until %d, 1", epoch+86400)},
-		"reservation":  {"charge: {meters: [credits], statuses: [2xx]}", "/paid", fmt.Sprintf("3 of 3 until %d, 3", february)},
-		"too few left": {"  - {pattern: /two, meters: {credits: {response_header: Cost, reserve: 2}}}", "/two", fmt.Sprintf("2 of 3 until %d, 1", february)},
-		"cost":         {"  - {pattern: /z, cost: 5}", "/z", fmt.Sprintf("5 of 8 until %d, 5", epoch+60)},
-		"items":        {"  - {pattern: /z, meters: {credits: {query: p, count: items, times: 2}}}", "/z?p=a", fmt.Sprintf("2 of 3 until %d, 1", february)},
-		"items and a reported meter": {
-			"  - {pattern: /z, cost: {query: p, count: items, times: 5}, meters: {credits: {response_header: Cost}}}",
-			"/z?p=a", fmt.Sprintf("5 of 8 until %d, 5", epoch+60),
-		},
+		"plain":       {"", "/", fmt.Sprintf("8 of 8 until %d, 8", epoch+60)},
+		"meter":       {"", "/paid", fmt.Sprintf("3 of 3 until %d, 3", february)},
+		"also":        {"", "/port?p=1", fmt.Sprintf("1 of 1 until %d, 1", epoch+86400)},
+		"reservation": {"charge: {meters: [credits], statuses: [2xx]}", "/paid", fmt.Sprintf("3 of 3 until %d, 3", february)},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			r, spy := spiedRig(t, test.lines+"\n"+responses)
@@ -429,4 +422,56 @@ func TestAFloodWithTemplatesCostsACallASecond(t *testing.T) {
 			}
 		})
 	}
+}
+
+// These denials leave room for cheaper requests, so they come from a node until the flood is detected.
+func TestAFloodOfCostlyRequestsCostsACallASecond(t *testing.T) {
+	const responses = "responses: [{status: 402, body: '${used} of ${limit} until ${reset}, ${requests.calendar_day.used}'}]\n"
+	byMeter, byWindow := fmt.Sprintf("2 of 3 until %d, 1", february), fmt.Sprintf("5 of 8 until %d, 5", epoch+60)
+	for fields, body := range map[string]string{
+		"meters: {credits: {response_header: Cost, reserve: 2}}": byMeter,
+		"meters: {credits: {query: p, count: items, times: 2}}":  byMeter,
+		"cost: 5": byWindow,
+		"cost: {query: p, count: items, times: 5}, meters: {credits: {response_header: Cost}}": byWindow,
+	} {
+		runInBubble(t, fields, func(t *testing.T) {
+			r, spy := spiedRig(t, "  - {pattern: /z, "+fields+"}\n"+responses)
+			r.wantStatus(t, 200, "/z?p=a", free)
+			synctest.Wait()
+			flood := func(requests int) (calls int) {
+				before := spy.calls
+				for range requests {
+					time.Sleep(20 * time.Millisecond)
+					r.wantText(t, "/z?p=a", free, 402, body)
+				}
+				return spy.calls - before
+			}
+			if first, next := flood(50), flood(250); first != 13 || next != 5 {
+				t.Errorf("%d calls in the first second and %d in the next five, want 13 and 5", first, next)
+			}
+		})
+	}
+}
+
+// The second gateway lets cheaper requests pass, which makes the first one's wait longer.
+func TestARepeatedCostlyRequestGetsTheExactWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := files(t, "tiers: {t: {windows: [{limit: 1, per: 1s, burst: 8}]}}", "routes: [{pattern: /five, cost: 5}]")
+		first := newRig(t, s)
+		c, err := first.newClient()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		s.limiter = func(*client.Client) gateway.Limiter { return c }
+		second := newRig(t, s)
+		first.wantStatus(t, 200, "/five", free)
+		first.wantWait(t, "/five", 2)
+		for range 3 {
+			second.wantStatus(t, 200, "/", free)
+		}
+		first.wantWait(t, "/five", 5)
+		time.Sleep(5 * time.Second)
+		first.wantStatus(t, 200, "/five", free)
+	})
 }

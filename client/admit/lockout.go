@@ -150,7 +150,9 @@ func isStrike(d *client.Decision) bool {
 
 // strikeRuns returns the reservations that count the denial d against checks[key]. room is what the
 // lockout's meter has left.
-func (l Lockout) strikeRuns(checks []client.CheckRequest, key int, d *client.Decision, room uint32) []client.AcquireRequest {
+func (l Lockout) strikeRuns(
+	checks []client.CheckRequest, key int, d *client.Decision, room uint32,
+) []client.AcquireRequest {
 	runs := []client.AcquireRequest{l.reservation(checks[key], min(l.Units, room))}
 	if run := &runs[0]; key == 0 && run.Organization != "" {
 		// All keys of this organization share the lock, but a run ID is unique only within one API key.
@@ -172,7 +174,9 @@ func (l Lockout) strikeRuns(checks []client.CheckRequest, key int, d *client.Dec
 
 // strike sends runs, and returns the new state of the lockout's meter. The exceeded limit has room again
 // after wait. The error is client.ErrRunning if that limit has already started a lock.
-func (l Lockout) strike(ctx context.Context, limiter Limiter, runs []client.AcquireRequest, wait time.Duration) (client.MeterState, error) {
+func (l Lockout) strike(
+	ctx context.Context, limiter Limiter, runs []client.AcquireRequest, wait time.Duration,
+) (client.MeterState, error) {
 	all, err := acquireRuns(ctx, limiter, runs)
 	if err != nil || len(all.Each) == 0 {
 		return client.MeterState{}, err

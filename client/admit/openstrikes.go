@@ -8,15 +8,16 @@ import (
 	"github.com/overten/sluice/client"
 )
 
-// recheckAfter is how long a strike is assumed to be open without asking the nodes. After that, one request asks, and
-// the others rely on the old answer for at most as long again.
+// recheckAfter is how long an entry of openStrikes is trusted. After that, one request sends its strike
+// to the nodes. The others keep using the entry until it is replaced, or twice as old.
 const recheckAfter = time.Second
 
-// openStrikes remembers the strikes that the nodes have rejected because one with the same ID is open. Without it,
-// each request of a flood would send its strike again, even if its denial came from the client's cache.
+// openStrikes is a cache that protects the nodes from a flood of strikes (see [Lockout]). The strike that
+// starts a lock stays open as a reservation, and the nodes reject further strikes for the same key and
+// limit. After one such rejection, denied requests find the strike here and don't send theirs.
 //
-// It holds hashes, never keys, and is safe for concurrent use. Strikes that share a slot replace each other, which
-// only costs calls.
+// It holds hashes, never keys, and is safe for concurrent use. Two strikes with the same slot evict
+// each other.
 type openStrikes struct {
 	seed  maphash.Seed
 	slots [4096]atomic.Pointer[openStrike]
@@ -24,8 +25,8 @@ type openStrikes struct {
 
 type openStrike struct {
 	id         uint64
-	lock       client.MeterState // of the lockout's meter at the time seen
-	seen       time.Time
+	lock       client.MeterState // the lockout's meter, as the nodes reported it
+	seen       time.Time         // when they reported it
 	until      time.Time
 	rechecking atomic.Bool
 }
@@ -35,15 +36,16 @@ func (s *openStrikes) slotOf(run *client.AcquireRequest) (slot *atomic.Pointer[o
 	return &s.slots[id%uint64(len(s.slots))], id
 }
 
-// add remembers that run is open. It stays open until the exceeded limit has room again, which is after wait.
+// add records that the nodes have rejected the strike run. wait is how long the exceeded limit stays
+// full. The entry expires by then, because the open strike does too.
 func (s *openStrikes) add(run *client.AcquireRequest, lock client.MeterState, wait time.Duration) {
 	slot, id := s.slotOf(run)
 	now := time.Now()
 	slot.Store(&openStrike{id: id, lock: lock, seen: now, until: now.Add(min(wait, 2*recheckAfter))})
 }
 
-// find returns the present state of the lockout's meter if run is known to be open. If it returns false, the caller
-// must send the strike.
+// find reports whether the nodes would reject the strike run, and if so returns the state of the
+// lockout's meter. If it returns false, the caller must send the strike.
 func (s *openStrikes) find(run *client.AcquireRequest) (client.MeterState, bool) {
 	slot, id := s.slotOf(run)
 	known, now := slot.Load(), time.Now()
@@ -55,5 +57,6 @@ func (s *openStrikes) find(run *client.AcquireRequest) (client.MeterState, bool)
 		return client.MeterState{}, false
 	}
 	lock := known.lock
-	return client.MeterState{Limit: lock.Limit, Remaining: lock.Remaining, Reset: lockWait(lock) - age, ResetAt: lock.ResetAt}, true
+	lock.Reset, lock.RetryAfter, lock.FullRetryAfter = lockWait(lock)-age, 0, 0
+	return lock, true
 }

@@ -122,7 +122,7 @@ func (c *templateChecker) conditionProblems(at string, w *template.When) (found 
 	return found
 }
 
-// alsoProblem returns a message if no route has this tier in its also, and otherwise "".
+// alsoProblem returns an error message if no route lists this tier under "also", or else "".
 func (c *templateChecker) alsoProblem(tier string) string {
 	if tier == "" {
 		return ""
