@@ -14,7 +14,7 @@ import (
 // tick lets time pass for the machine, every ownership.TickInterval until ctx ends, and notices when this process or the whole
 // computer was paused. It blocks: Start runs it in one goroutine.
 func (n *Node) tick(ctx context.Context) {
-	slept := sleptSinceBoot()
+	suspends := newSuspendWatch(sleptSinceBoot)
 	var recent recentPauses
 	copies := copyExpiry{table: n.table, decided: make([]limiter.Instant, n.Partitions)}
 	for range tick.Every(ctx, ownership.TickInterval) {
@@ -24,9 +24,7 @@ func (n *Node) tick(ctx context.Context) {
 				n.recent.Report(diagnosis.NodePaused, "this process was paused repeatedly, which delays calls. Check whether its CPU is throttled")
 			}
 		}
-		sleptBefore := slept
-		slept = sleptSinceBoot()
-		if d := slept - sleptBefore; d > maxTickGap {
+		if d := suspends.check(); d > maxTickGap {
 			n.Log.Warn("this machine was suspended", "for", d.Round(time.Millisecond))
 			n.pauses.refuse(n.Clock())
 			n.do((*ownership.Machine).Suspended)
